@@ -1,4 +1,4 @@
 # What the tools and their tests need beyond perdure's parts. The library's headers need none of it.
 find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS json program_options)
-find_package(ICU REQUIRED COMPONENTS uc i18n)
-set(perdure_text_libraries Boost::json ICU::uc ICU::i18n)
+find_package(ICU REQUIRED COMPONENTS uc)
+set(perdure_text_libraries Boost::json ICU::uc)

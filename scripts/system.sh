@@ -155,7 +155,7 @@ need_build_tools() {
     need ccache ccache
     need /usr/include/xxhash.h libxxhash-dev
     need /usr/include/pugixml.hpp libpugixml-dev
-    need /usr/include/unicode/ucsdet.h libicu-dev
+    need /usr/include/unicode/ucnv.h libicu-dev
     need /usr/include/cereal/cereal.hpp libcereal-dev
     need /usr/include/uv.h libuv1-dev
     need /usr/include/lz4.h liblz4-dev

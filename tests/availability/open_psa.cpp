@@ -72,6 +72,7 @@ TEST_CASE("open_psa: every kind of formula", "[availability]")
     for (auto const& r :
          {row{"<or>" + a + b + c + "</or>", .496}, row{"<and>" + a + b + c + "</and>", .006},
           row{"<atleast min='2'>" + a + b + c + "</atleast>", .098},
+          row{"<atleast min=' 2 '>" + a + b + c + "</atleast>", .098},
           row{"<xor>" + a + "<xor>" + b + c + "</xor></xor>", .404},
           row{"<iff>" + a + "<iff>" + b + c + "</iff></iff>", .404},
           // The standard: iff is associative, and takes one input or more.
@@ -91,6 +92,7 @@ TEST_CASE("open_psa: every kind of formula", "[availability]")
 TEST_CASE("open_psa: expressions", "[availability]")
 {
     auto const f = [](char const* x) { return number(x); };
+    CHECK(value_of(f(" 1.000E-01 ")) == 0.1); // XML Schema allows the blanks.
     // SCRAM, expression_tests.cc: GLM.
     CHECK_THAT(value_of("<GLM>" + f("0.1") + f("10") + f("100") + f("5") + "</GLM>"),
                WithinRel((10 - (10 - 0.1 * 110) * std::exp(-550)) / 110, 1e-14));

@@ -15,6 +15,6 @@ install_needed
 if [[ -z $tool ]]; then
     tool=build/scram_availability
     mkdir -p build
-    "${CXX:-c++}" -std=c++23 -I include tools/availability/main.cpp -o "$tool" -lpugixml -lboost_json -lboost_program_options -licuuc -licui18n
+    "${CXX:-c++}" -std=c++23 -I include tools/availability/main.cpp -o "$tool" -lpugixml -lboost_json -lboost_program_options -licuuc
 fi
 python3 tests/availability/scram.py "$tool"

@@ -117,7 +117,11 @@ TEST_CASE("tool inputs: text is the same however it was saved", "[availability]"
     CHECK(decoded(replaced(line, " ", "\u202f")) == line);
     CHECK(decoded("x\u200b = \u22121") == "x = -1");
     auto const western = replaced(line, "\u00e9", "\xe9");
-    CHECK(decoded(western) == line);
+    std::string const lines(tool::input::piece_bytes + 5, '\n');
+    CHECK(message_of<tool::text_error>([&] {
+              (void)decoded(line + lines + western);
+          }).starts_with("line 65544: the text is not valid UTF-8"));
+    CHECK(decoded("\xef\xbb\xbf" + line, "windows-1252") == line);
     CHECK(decoded(western, "windows-1252") == line);
     CHECK(decoded("100 \x80", "windows-1252") == "100 \u20ac");
     for (auto const* bad : {"\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82", "\x80"}) {
@@ -143,10 +147,10 @@ TEST_CASE("tool inputs: what is too large or has no end is refused", "[availabil
             [&] { (void)tool::read_input(tool::input::open(path)); });
     };
     auto const image = dir / "image";
-    std::ofstream(image).put('x');
+    std::ofstream(image) << "x\n";
     std::filesystem::resize_file(image, std::uintmax_t{1} << 31); // takes no room on the disk
     CHECK(refused(image) == "'" + image + "' is too large: of text 4 MiB are read at most");
-    CHECK(refused("/dev/zero") == "'/dev/zero' is too large: of text 4 MiB are read at most");
+    CHECK_THROWS_AS(tool::read_input(tool::input::open("/dev/zero")), tool::text_error);
     CHECK(refused(dir / "nothing") == "cannot read '" + (dir / "nothing") + "'");
     CHECK(refused(dir.path.string()) == "cannot read '" + dir.path.string() + "'");
 }
@@ -410,22 +414,25 @@ TEST_CASE("incidents: a status column says which rows are downtime", "[availabil
     CHECK(november(log("Zustand", "UP", "DOWN")).down == 90min);
     CHECK(november(log("status", "major_outage", "operational")).down == 7min);
     CHECK(november(log("Event", "Started", "Up")).down == 0min);
-    CHECK(november(log("status", "Resolved", "Started")).down == 97min);
+    CHECK(november(log("status", "Resolved", "Started")).most == 97min);
     CHECK(november(log("result", "Offline", "Online")).down == 7min);
     CHECK(november(log("type", "Downtime", "Uptime")).down == 7min);
     CHECK(november(log("status", "Down (timeout)", "Up (200)")).down == 7min);
     CHECK(november(log("alert", "Monitor is down", "Monitor is up")).down == 7min);
-    CHECK(november(log("status", "Outage", "Started")).down == 97min);
+    CHECK(november(log("status", "Outage", "Started")).most == 97min);
     CHECK(november(log("type", "Outage", "Operational")).down == 97min);
     CHECK(november(log("check type", "Uptime", "Transaction")).down == 97min);
-    CHECK(november(log("backup status", "ok", "unavailable")).down == 97min);
-    CHECK(no_list("start,minutes,status\n2026-11-03 14:05,240,Up\n2026-11-30 23:55,,Down\n")
-              .starts_with("line 2: 'Up' in the column 'status'"));
+    CHECK(november(log("backup status", "ok", "unavailable")).most == 97min);
+    auto const unclear = [](std::string const& list) {
+        return tool::detail::covered_by(november(list).unclear);
+    };
+    CHECK(unclear("start,minutes,status\n2026-11-03 14:05,240,Up\n2026-11-30 23:55,,Down\n") ==
+          240min);
     CHECK(november(log("review", "ok", "critical")).down == 97min);
     CHECK(november(log("current status", "Up", "Down")).down == 97min);
-    CHECK(no_list(log("Event", "Up", "Slow")).starts_with("line 3: 'Slow' in the column 'Event'"));
-    CHECK(no_list(log("state", "OK", "open")).starts_with("line 2: 'OK' in the column 'state'"));
-    CHECK(no_list(log("status", "0", "1")).starts_with("line 2: '0' in the column 'status'"));
+    CHECK(unclear(log("Event", "Up", "Slow")) == 90min);
+    CHECK(unclear(log("state", "OK", "open")) == 7min);
+    CHECK(unclear(log("status", "0", "1")) == 97min);
     // Rows that do not count still show the order of day and month.
     CHECK(november("start,minutes,event\n11/3/2026 14:05,7,Down\n11/30/2026 9:00,,Up\n").down ==
           7min);
@@ -457,7 +464,7 @@ TEST_CASE("incidents: filters and maintenance", "[availability]")
     CHECK(shop.down == 20min);
     CHECK(shop.incidents == 1);
     CHECK(shop.maintenance.value_or(0min) == 60min);
-    CHECK(shop.budget == 43min + 12s);
+    CHECK(shop.budget == (720 - 62) * 3600ms); // The log begins on 3 November.
     for (auto const* bad : {"service", "=shop", "host=shop", "service=sho", "service=sho*op"}) {
         CAPTURE(bad);
         CHECK_THROWS_AS(report({planned, only(bad)}), std::invalid_argument);
@@ -626,7 +633,7 @@ TEST_CASE("incidents: an unknown status is not taken for downtime", "[availabili
                           hourly(60, {"2", "9"}), hourly(60, {"1", "1", "1"}),
                           hourly(60, {"200", "503", "200"}), hourly(60, {"pass", "fail", "pass"}),
                           hourly(5, {"6", "7", "7"}), hourly(5, {"resolved", "duplicate"})})
-        CHECK(mentions(refusal(q), "--only 'status=*'  "));
+        CHECK(judged(q).down < judged(q).most);
     CHECK(judged(hourly(5, {"503", "503", "503"})).down == 15min);
     CHECK(judged(hourly(5, {"resolved", "closed", "outage"})).down == 15min);
     CHECK(judged(hourly(60, {"fail", "fail", "FAIL"})).down == 3h);
@@ -637,7 +644,8 @@ TEST_CASE("incidents: an unknown status is not taken for downtime", "[availabili
     q.filters = {tool::read_filter(action::except, "status=1")};
     CHECK(judged(q).down == 3h);
     q.filters = {tool::read_filter(action::except, "status=2")};
-    CHECK(mentions(refusal(q), "--only"));
+    CHECK(judged(q).down == 0h);
+    CHECK(judged(q).most == 4h);
 }
 
 TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", "[availability]")
@@ -653,9 +661,8 @@ TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", 
              "2026-10-03 14:00,15:00,999,Down",
              "2026-10-03 14:00,15:00,,Down,2026-10-09",
              "2026-10-03 14:00 CET,2026-10-04,,Down",
-             "2026-10-31 23:00,,60,Slow",
-             "2026-08-27 14:00,,2M 3d 4h,Down",
-             "2026-12-01 00:00,,a while,Down",
+             "2026-08-26 14:00,,2M 3d 4h,Down",
+             "2026-12-02 00:00,,a while,Down",
              "2026-12-03 14:00,,1,500",
              "2062-11-03 14:00,,5,Down",
          }) {
@@ -667,12 +674,10 @@ TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", 
     }
     for (auto const* row : {
              "2026-10-03 14:00,,a while,Down",
-             "2026-10-03 14:00,,,Slow",
              "2026-10-03 14:00,15:00,99999,Down",
              "2026-10-03 14:00,15:00,,Down,2026-11-09",
              "2026-10-03 14:00,2026-11-31 10:00,5,Down",
              "2026-10-03 14:00,,99,500",
-             "2026-10-31 23:00,,61,Slow",
              "2026-10-31 23:00,2026-10-31 05:00,,Down",
              "2026-08-29 14:00,,2M 3d 4h,Down",
              "2026-10-31 23:00 PST,,5,Down",
@@ -718,8 +723,8 @@ TEST_CASE("incidents: the answer shows how the list was read", "[availability]")
                    "  counted     'Down' in 3 rows\n"
                    "  not counted 'Up' in 1 row\n"));
     tool::print_period_json(r, json);
-    CHECK(mentions(json.str(), R"("columns": {"start": "Began", "hours": )"));
-    CHECK(mentions(json.str(), R"("counted": {"Down": 3}, "not_counted": {"Up": 1})"));
-    CHECK(mentions(json.str(), R"({"line": 3, "start": "2026-10-31 23:00", "seconds": 10800})"));
+    CHECK(mentions(json.str(), R"("columns":{"start":"Began","hours":)"));
+    CHECK(mentions(json.str(), R"("counted":{"Down":3},"not_counted":{"Up":1})"));
+    CHECK(mentions(json.str(), R"({"line":3,"start":"2026-10-31 23:00","seconds":10800})"));
     CHECK(november("start,minutes\n2026-10-03 14:00,5\n").longest.value().line == 2);
 }

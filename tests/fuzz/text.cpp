@@ -82,6 +82,7 @@ void check_history(std::string_view text)
             {.percent = 99.9, .incidents = std::string(text), .last = 500 * 24h}, now, now);
         fuzz::require(0s <= r.down && r.down <= r.watched && r.watched <= r.length,
                       "downtime lies in the watched part of the period");
+        fuzz::require(r.down <= r.most && r.most <= r.length, "the bounds are in order");
     });
 }
 

@@ -30,7 +30,7 @@ function(perdure_tool_run name expected)
 endfunction()
 perdure_tool_run(table "nines.*from the components' data.*most probable causes"
   ${tool_availability_models}/three_tiers.txt)
-perdure_tool_run(json "\"minimal_cut_sets\": 8" --json ${tool_availability_models}/three_tiers.txt)
+perdure_tool_run(json "\"minimal_cut_sets\":8," --json ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(blocks "db-standby.*</svg>" --svg structure ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(brackets ">front</text>\n<path class='group'.*>storage</text>\n<path class='group'"
   --svg structure ${tool_availability_models}/three_zones.txt)
@@ -42,14 +42,15 @@ set(tool_availability_unrepaired ${CMAKE_CURRENT_BINARY_DIR}/availability_unrepa
 file(WRITE ${tool_availability_unrepaired} [[<opsa-mef><define-gate name="top"><basic-event name="pump"/></define-gate>
 <define-basic-event name="pump"><exponential><float value="1e-5"/><system-mission-time/></exponential></define-basic-event></opsa-mef>]])
 perdure_tool_run(unrepaired "in 30 days\nminimal cut sets" ${tool_availability_unrepaired})
-perdure_tool_run(unrepaired_json "\"mean_down_hours\": null" --json ${tool_availability_unrepaired})
+perdure_tool_run(unrepaired_json "\"mean_down_hours\":null" --json ${tool_availability_unrepaired})
 # This model is 1 / t, which has no value at 0.
 set(tool_availability_falling ${CMAKE_CURRENT_BINARY_DIR}/availability_falling.xml)
 file(WRITE ${tool_availability_falling} [[<opsa-mef><define-gate name="top"><basic-event name="pump"/></define-gate>
 <define-basic-event name="pump"><div><float value="1"/><system-mission-time/></div></define-basic-event></opsa-mef>]])
-perdure_tool_run(own_curve "\"curve\": ..2, 0\\.5., .4, 0\\.25.," --json --mission 400 ${tool_availability_falling})
+perdure_tool_run(own_curve "\"curve\":..2E0,5E-1.,.4E0,2\\.5E-1.," --json --mission 400 ${tool_availability_falling})
 perdure_tool_run(part "three_tiers, network.*unavailability   6\\.39898e-09\n" --top network ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(no_part "no formula 'lan'" --top lan ${tool_availability_models}/three_tiers.txt)
+perdure_tool_run(no_value "--output needs a value" --output --json ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(usage "which model\\?")
 
 perdure_tool_run(month "yes: 99\\.9 % is met in November 2026, with 31\\.0 min down of 43\\.2 min allowed"
@@ -59,14 +60,14 @@ perdure_tool_run(month_missed "no: 99\\.95 % is missed in November 2026.*9\\.40 
   --objective 99.95% --month 2026-11 ${tool_availability_models}/incidents.csv)
 perdure_tool_run(month_exported "yes: 99\\.9 % is met in November 2026, with 30\\.5 min down"
   --objective 99.9 --month 2026-11 ${tool_availability_models}/incidents_exported.csv)
-perdure_tool_run(month_json "\"left_seconds\": 732\n"
+perdure_tool_run(month_json "\"left_seconds\":732}\n"
   --json --objective 99.9 --month 2026-11 ${tool_availability_models}/incidents.csv)
 perdure_tool_run(quarter "yes: 99\\.9 % is met in 2025-Q4, with 23\\.0 min down"
-  --objective 99.9 --quarter 2025-Q4 --only Monitor=shop --maintenance-file ${tool_availability_models}/maintenance.csv
+  --objective 99.9 --quarter 2025-Q4 --ignore-gaps --only Monitor=shop --maintenance-file ${tool_availability_models}/maintenance.csv
   ${tool_availability_models}/monitor_log.csv)
-perdure_tool_run(year "\"year\": \"2025\".*\"down_seconds\": 780,.*\"maintenance_seconds\": 3900,"
+perdure_tool_run(year "\"year\":\"2025\".*\"down_seconds\":780,.*\"maintenance_seconds\":3900,"
   --json --objective 99.9 --year 2025 --except Monitor=blog --maintenance Reason=Service* ${tool_availability_models}/monitor_log.csv)
-perdure_tool_run(checks "with 10\\.0 min down.*; 75 % reached.*samples       8, each for 5 minutes"
+perdure_tool_run(checks "with 10\\.0 min down .at most 25\\.0 min.*; 75 % reached.*samples       8, each for 5 minutes"
   --objective 99.9 --month 2026-11 ${tool_availability_models}/checks.csv)
 perdure_tool_run(budget "9\\.40 min overspent.*</svg>"
   --objective 99.95 --month 2026-11 --svg budget ${tool_availability_models}/incidents.csv)
@@ -75,7 +76,7 @@ perdure_tool_run(last_unclear "--last is '3m'" --objective 99.9 --last 3m ${tool
 
 perdure_tool_run(design "yes: 99\\.95 % is met on average, with 70\\.5 min.*in a month    8\\.19 %.*44\\.3 min   halve[^\n]*balancer"
   --objective 99.95 ${tool_availability_models}/three_zones.txt)
-perdure_tool_run(design_json "\"met\": false.*\"chance_of_miss\": null.*halve the probability of"
+perdure_tool_run(design_json "\"met\":false.*\"chance_of_miss\":null.*halve the probability of"
   --json --objective 99 ${tool_availability_models}/two_sets.xml)
 perdure_tool_run(probability_only "0\\.074\n.*in 30 days\n$" --probability-only ${tool_availability_models}/two_sets.xml)
 perdure_tool_run(order "cut sets 4 up to order 1\n" --cut-set-order 1 ${tool_availability_models}/three_zones.txt)

@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: BSL-1.0
 """availability_histories.py TOOL [SEED]: writes known histories in every layout, with several sites, gaps and uneven paces.
 
-Without flags, the tool must give the downtime of every site, or ask. With the flags that choose a site, it must give that site's.
+Outages hide in gaps, at the start of a file, and in one of several sites. The true downtime must lie within the tool's bounds, for each site and
+for the whole. A complete file must get its exact downtime, whatever other columns it has.
 """
 
 import csv
@@ -12,11 +13,12 @@ import io
 import itertools
 import json
 import random
-import re
 import shlex
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Container, Iterable
+from typing import Any
 
 BEGIN, LENGTH = 1761955200, 2 * 86400  # From 1 November 2025.
 LAYOUTS = ("checks", "response times", "no titles", "columns", "changes", "incidents", "log", "range query", "unnamed sites",
@@ -31,38 +33,49 @@ class Site:
     checks: list[tuple[int, bool]]  # The time, and whether the site was up.
     outages: list[tuple[int, int]]  # From the first failed check to the next good one.
     pace: int
+    is_complete: bool = False
 
     @property
     def down(self) -> int:
         return sum(end - start for start, end in self.outages)
 
+    @property
+    def seconds_down(self) -> set[int]:
+        return {at for start, end in self.outages for at in range(start, end)}
 
-def site_of(rng: random.Random, name: str, pace: int, is_even: bool) -> Site:
-    starts = rng.sample(range(BEGIN + 20000, BEGIN + LENGTH - 20000, 20000), rng.randrange(3) + 1)
-    gap, failures = starts[0], [(start + rng.randrange(3000), rng.randrange(3600, 9000)) for start in starts[1:]]
+
+def site_of(rng: random.Random, name: str, pace: int, is_even: bool, is_complete: bool) -> Site:
+    """The site changes only at its checks, but the file may lack some of them."""
+    gap, *starts = rng.sample(range(BEGIN + 40000, BEGIN + LENGTH - 20000, 20000), rng.randrange(3) + 1)
+    failures = [(start + rng.randrange(3000), rng.randrange(6000, 9000)) for start in starts]
+    failures += rng.choice(([], [], [(BEGIN, 250 * min(pace, 120))]))
+    # An outage lies in the gap, reaches into it from either side, or pauses in it.
+    failures += rng.choice(([], [(gap + 1000, 3000)], [(gap - 6000, 8000)], [(gap + 2000, 9000)], [(gap - 6000, 7000), (gap + 4000, 7000)]))
     jitter, timeout = (0, 0) if is_even else (rng.choice((0, 3)), rng.choice((0, 2 * pace)))
-    site, at = Site(name, [], [], pace), BEGIN + (0 if is_even else rng.randrange(pace))
+    site, at, was_up = Site(name, [], [], pace, is_complete), BEGIN + (0 if is_even else rng.randrange(pace)), True
     while at < BEGIN + LENGTH:
         is_up = not any(0 <= at - start < length for start, length in failures)
         after = at + pace + rng.randint(-jitter, jitter) + (0 if is_up else timeout)
-        if not 0 <= at - gap < 5000:
-            if not is_up:
-                site.outages.append((at if site.checks[-1][1] else site.outages.pop()[0], after))
+        if not is_up:
+            site.outages.append((at if was_up else site.outages.pop()[0], after))
+        if is_complete or not 0 <= at - gap < 5000:
             site.checks.append((at, is_up))
-        at = after
+        at, was_up = after, is_up
+    site.is_complete &= not timeout or site.down > 6 * (pace + timeout)  # Fewer failures do not show their pace.
     return site
 
 
 def sites_of(rng: random.Random, layout: str) -> list[Site]:
     is_even, pace = layout in ("columns", "range query", "unnamed sites"), rng.choice((60, 120))
-    sites = [site_of(rng, name, pace if is_even else rng.choice((pace, pace, 300)), is_even)
+    is_complete = layout not in LAYOUTS[-5:] and rng.random() < 0.5
+    sites = [site_of(rng, name, pace if is_even else rng.choice((pace, pace, 300)), is_even, is_complete)
              for name in ("shop", "blog", "café 2")[:rng.randint(1, 3)]]
     if layout == "unnamed sites":  # One loop checks them in turn, and pauses for all.
         step = rng.choice((pace // len(sites), 5))
         times = set.intersection(*({at for at, _ in s.checks} for s in sites))
         for i, site in enumerate(sites):
             site.checks = [(at + i * step, up) for at, up in site.checks if at in times]
-            site.outages = [(at, at + pace) for at, up in site.checks if not up]
+            site.outages = [(start + i * step, end + i * step) for start, end in site.outages]
     elif layout == "only failures":
         return [s for s in sites if s.outages] or sites_of(rng, layout)
     elif layout in ("lone failures", "hung probe"):  # After a failure, the monitor waits for an hour or more.
@@ -75,6 +88,7 @@ def sites_of(rng: random.Random, layout: str) -> list[Site]:
             site.checks[first:last + 1] = [(site.checks[first][0], False), (site.checks[last][0], is_over)]
     elif layout == "changed pace":  # The checks are rare before some time, or after it.
         for site in sites:
+            site.checks = site_of(rng, site.name, site.pace, True, True).checks
             change, is_rare_first = BEGIN + rng.randrange(LENGTH // 3, 2 * LENGTH // 3), rng.random() < 0.5
             kept = site.checks[:1]
             for at, up in site.checks[1:]:
@@ -90,7 +104,7 @@ def sites_of(rng: random.Random, layout: str) -> list[Site]:
 
 
 def changes_of(site: Site) -> list[tuple[int, bool]]:
-    return [(BEGIN, True), *(change for start, end in site.outages for change in ((start, False), (end, True)))]
+    return [(BEGIN - 60, True), *(change for start, end in site.outages for change in ((start, False), (end, True)))]
 
 
 def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, dict[str, list[str]]]:
@@ -107,6 +121,7 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
     if layout == "columns":
         form = rng.choice(('up{{instance="{}", job="web"}}', "{}" if len(sites) > 1 else "{} up"))
         titles[1:] = (form.format(s.name) for s in sites)
+        titles[1] = rng.choice((titles[1], "up"))
         flags = {s.name: ["--columns", f"result={name}"] for s, name in zip(sites, titles[1:])}
         known = [dict(s.checks) for s in sites]
         rows = [[at, *(int(k[at]) if at in k else "null" for k in known)] for at in range(BEGIN, BEGIN + LENGTH, sites[0].pace)]
@@ -136,9 +151,10 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
             word = rng.choice(("error", "timeout", "503", "KO"))
             titles[2], rows = "result", [[*row[:2], word] for row in rows]
             flags = {name: [*chosen, "--only", "result=fail", "--only", f"result={word}"] for name, chosen in flags.items()}
-        else:  # These columns must not look like sites.
-            titles += ["ping", "message"]
-            rows = [[*row, rng.randrange(11, 15), "fine" if row[2] == good else "timeout"] for row in rows]
+        else:  # These columns are neither sites nor results.
+            titles += ["ping", "message", "took", "retries", "code", "server"]
+            rows = [[*row, 11 + i % 4, "OK" if row[2] == good else "connection refused", rng.randrange(1, 101) / 100,
+                     int(i % 9 == 0) if layout == "checks" else i % 3, 200 if row[2] == good else 503, "web-1"] for i, row in enumerate(rows)]
     order = rng.choice(("rising", "rising", "falling", "by site"))
     if order != "by site":
         rows.sort(key=lambda row: str(row[0]), reverse=order == "falling")
@@ -151,141 +167,226 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
     return text.getvalue(), flags
 
 
-def answer(tool: str, text: str, flags: list[str], encoding: str = "utf-8") -> tuple[float | None, str]:
-    """The downtime, or nothing if the tool asks; and what it printed."""
-    run = subprocess.run([tool, "--objective", "99.9", "--month", "2025-11", "--json", *flags, "-"], input=text.encode(encoding),
-                         capture_output=True, check=False)
-    said = f"with {flags}: {run.stdout.decode()}{run.stderr.decode()}"
-    assert run.returncode == 0 or (run.returncode == 1 and not run.stdout and b" --" in run.stderr), f"it neither answers nor asks {said}"
-    return json.loads(run.stdout)["down_seconds"] if run.returncode == 0 else None, said
+def run(tool: str, data: bytes, flags: list[str]) -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run([tool, "--objective", "99.9", "--month", "2025-11", *flags, "-"], input=data, capture_output=True, check=False)
 
 
-def check_unnamed(tool: str, text: str, sites: list[Site]) -> None:
-    """No flag chooses one site, so the time counts in which any is down."""
-    whole = len({at for site in sites for start, end in site.outages for at in range(start, end)})
-    for flags in ([], ["--services", "all"]):
-        down, said = answer(tool, text, flags)
-        assert down is not None or (len(sites) > 1 and (not flags or "--interval" in said)), f"it asks without need {said}"
-        assert down is None or abs(down - whole) <= whole / 10, f"{whole} s were down, but {said}"
+def answer(tool: str, text: str, flags: list[str], encoding: str = "utf-8") -> tuple[dict[str, Any], str]:
+    """The report, which is empty if the tool asks; and what it printed."""
+    ran = run(tool, text.encode(encoding), ["--json", *flags])
+    said = f"with {flags}: {ran.stdout.decode()}{ran.stderr.decode()}"
+    assert ran.returncode == 0 or (ran.returncode == 1 and not ran.stdout and b" --" in ran.stderr), f"it neither answers nor asks {said}"
+    report: dict[str, Any] = json.loads(ran.stdout or "{}")
+    if report:
+        least, most, budget = report["down_seconds"], report["most_down_seconds"], report["budget_seconds"]
+        assert report["met"] == (True if most <= budget else False if least > budget else None), f"the bounds give another verdict {said}"
+        assert report["met"] is not None or " --" in "".join(report["questions"]), f"no flag settles it {said}"
+    return report, said
+
+
+def check_bounds(tool: str, text: str, flags: list[str], down: int, is_exact: bool, error_max: int = 0) -> None:
+    report, said = answer(tool, text, flags)
+    assert report and report["down_seconds"] - error_max <= down <= report["most_down_seconds"] + error_max, f"{down} s were down, but {said}"
+    assert not is_exact or report["down_seconds"] == report["most_down_seconds"], f"the file is complete, but {said}"
 
 
 def check(tool: str, seed: int) -> None:
     rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
     sites = sites_of(rng, layout)
     text, flags = file_of(rng, layout, sites)
-    if layout == "unnamed sites":
-        return check_unnamed(tool, text, sites)
+    any_down, all_down = (len(combine(*(s.seconds_down for s in sites))) for combine in (set.union, set.intersection))
+    if layout == "unnamed sites":  # Only its failures show a site, so each edge of an outage may be off by a round.
+        error_max = sum(2 * s.pace * len(s.outages) for s in sites)
+        for chosen in ([], ["--services", "all"]):
+            check_bounds(tool, text, chosen, any_down, False, error_max)
+        return
+    # A point stands for the step before it, and no check follows the last failure.
+    error_max = {"range query": sites[0].pace, "other word": 900}.get(layout, 0)
+    if layout == "only failures":  # The outages after the last row and before the first are not judged.
+        for site in sites:
+            failed = [at for at, up in site.checks if not up]
+            if len(failed) > 5:
+                down = sum(failed[0] <= at < failed[-1] for at in site.seconds_down)
+                check_bounds(tool, text, flags[site.name], down, False, 3 * site.pace + 10)
+        return
     for site in sites:
-        if layout == "lone failures":
-            flags[site.name] += ["--interval", f"{site.down}s"]
-        down, said = answer(tool, text, flags[site.name])
-        # No check shows exactly when an outage ends, so each may be off by one.
-        error_max = len(site.outages) * 3 * site.pace
-        if layout in ("hung probe", "changed pace"):  # The first reading that it prints lets each check hold until the next.
-            error_max = site.down // 10 if down is not None else 0
-            if down is None:
-                down, said = answer(tool, text, [*flags[site.name], "--interval", re.findall(r"--interval (\d+s)", said)[0]])
-        assert down is not None and abs(down - site.down) <= error_max, f"{site.down} s were down, but {said}"
-    given = ["--interval", "365d"] if layout == "changes" and rng.random() < 0.5 else []
-    down, said = answer(tool, text, ["--only", "result=fail"] if layout == "other word" else given)
+        check_bounds(tool, text, flags[site.name], site.down, site.is_complete, error_max)
     if layout in ("incidents", "log"):  # In a list, each outage counts.
-        assert down == len({at for site in sites for start, end in site.outages for at in range(start, end)}), said
-    elif down is None:
-        assert len(sites) > 1 or layout in ("response times", "changes", *LAYOUTS[-5:]), f"it asks without need {said}"
-    else:
-        assert all(abs(down - site.down) <= max(down, site.down) / 10 for site in sites), f"{[s.down for s in sites]} s were down, but {said}"
+        check_bounds(tool, text, [], any_down, True)
+    elif layout != "other word":
+        given, is_complete = ["--interval", "365d"] if layout == "changes" else [], all(s.is_complete for s in sites)
+        # A site counts from its first check, which may be later than another's.
+        edge = error_max + max(s.checks[0][0] for s in sites) - BEGIN
+        check_bounds(tool, text, given, any_down, is_complete and len(sites) == 1, error_max)
+        check_bounds(tool, text, [*given, "--services", "all"], any_down, is_complete, error_max)
+        check_bounds(tool, text, [*given, "--services", "any"], all_down, is_complete, edge)
 
 
-def check_fixed_cases(tool: str) -> None:
-    """Most files have an outage of two hours."""
-    def checks(titles: str, good: str, bad: str) -> str:
-        return titles + "".join(f"\n{BEGIN + 300 * i},{bad if 100 <= i < 124 else good}" for i in range(600))
+def checks(titles: str, good: str, bad: str) -> str:
+    """The file has an outage of two hours."""
+    return titles + "".join(f"\n{BEGIN + 300 * i},{bad if 100 <= i < 124 else good}" for i in range(600))
 
-    def expect(want: float | None, text: str, flags: list[str], encoding: str = "utf-8") -> str:
-        down, said = answer(tool, text, flags, encoding)
-        assert down == want, f"{want} was expected, but {said}"
-        return said
 
-    prose = "The connection to the database was lost and the site was not available for the customers"
-    for encoding in ("utf-8", "utf-8-sig", "utf-16", "cp1252"):
-        expect(7200, f"start,minutes,site,text\n{BEGIN},120,café,{prose}\n", ["--only", "site=café"], encoding)
-    for end in ("", "\n"):  # Any even number of bytes is valid as UTF-16.
-        expect(7200, checks("time,status,Büro", "up,Köln", "down,Köln") + end, ["--only", "Büro=Köln"], "cp1252")
-        expect(7200, f"début;durée (min);site\n{BEGIN};120;café{end}", ["--only", "site=café"], "cp1252")
+def minutes(times: Iterable[int], failed: Container[int] = ()) -> str:
+    return "time,status" + "".join(f"\n{BEGIN + 60 * m},{'down' if m in failed else 'up'}" for m in times)
 
+
+def expect(tool: str, want: float | tuple[float, float] | None, text: str, *flags: str, encoding: str = "utf-8") -> str:
+    """It wants the downtime, its two bounds, or a question."""
+    report, said = answer(tool, text, list(flags), encoding)
+    bounds = (report["down_seconds"], report["most_down_seconds"]) if report else None
+    assert bounds == (want if want is None or isinstance(want, tuple) else (want, want)), f"{want} was expected, but {said}"
+    return said
+
+
+def check_text(tool: str) -> None:
+    listed = f"début;durée (min);site\n{BEGIN};120;café\n"
+    for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32"):
+        expect(tool, 7200, listed, "--only", "site=café", encoding=encoding)
+    for encoding in ("cp1252", "utf-16le"):
+        assert "line 1: " in expect(tool, None, listed, encoding=encoding)
+        expect(tool, 7200, listed, "--only", "site=café", "--encoding", encoding, encoding=encoding)
+    mixed = run(tool, (checks("time,status,site", "up,Köln", "down,Köln") + "\n").encode() + f"{BEGIN + 180000},up,Köln".encode("cp1252"), [])
+    assert mixed.returncode == 1 and b"line 602: " in mixed.stderr and b"--encoding windows-1252" in mixed.stderr, mixed
+
+    def cut(text: str, zeros: int) -> str:
+        """A power cut takes a part of one row, and the nine after it."""
+        rows = text.split("\n")
+        return "\n".join([*rows[:50], rows[50][:7] + "\0" * zeros + rows[60], *rows[61:]])
+
+    for zeros in (1, 300, 3 << 20):
+        expect(tool, (7200, 7200 + 11 * 300), cut(checks("time,status", "up", "down"), zeros))
+    changes = "time,status" + "".join(f"\n{BEGIN + 600 * i},{'down' if i % 2 else 'up'}" for i in range(101))
+    expect(tool, (44 * 600, 55 * 600), cut(changes, 9), "--interval", "365d", "--services", "one")
+    log = "start,status,minutes" + "".join(f"\n{BEGIN + 600 * i},{'down' if i == 5 else 'up'},10" for i in range(101))
+    expect(tool, (600, 12 * 600), cut(log, 9))
+    lost = run(tool, cut(checks("start,minutes", "1", "2"), 9).encode(), [])
+    assert lost.returncode == 1 and b"line 51: the row has zero bytes" in lost.stderr, lost
+
+
+def check_columns(tool: str) -> None:
     for attempts in ("1", "3"):
-        expect(7200, checks("time,up,attempts", "1,1", f"0,{attempts}").replace(f"{BEGIN + 300 * 500},1,1", f"{BEGIN + 300 * 500},1,2"), [])
-    assert "'result=shop'  met" in expect(None, checks("Time,shop,blog", "1,1", "1,0"), [])
-    assert "'result=blog'  missed" in expect(None, checks("Time,shop,note,blog", "1,a,1", "1,b,0"), [])
-    for titles, flags in (("time,code,attempts,certified", "1,true"), ("time,code,certificate", "ok")):
+        expect(tool, 7200, checks("time,up,attempts", "1,1", f"0,{attempts}"))
+    assert "'result=blog'" in expect(tool, (0, 7200), checks("Time,shop,blog", "1,1", "1,0"))
+    assert "'result=blog'" in expect(tool, (0, 7200), checks("Time,shop,note,blog", "1,a,1", "1,b,0"))
+    for titles, flags in (("time,code,up", "true"), ("time,code,certificate", "ok"), ("time,code,status", "ok")):
         beside = checks(titles, f"200,{flags}", f"503,{flags}")
-        assert "'result=code'" in expect(None, beside, [])
-        expect(7200, beside, ["--columns", "result=code", "--except", "code=200"])
-    expect(7200, checks("time,code,health", "200,up", "503,down"), [])
-    expect(7200, checks("time,up,error", "1,0", "0,1"), [])
+        assert "'code' may have results" in expect(tool, (0, 7200), beside)
+        expect(tool, 7200, beside, "--columns", "result=code", "--except", "code=200")
+        expect(tool, 0, beside, "--columns", "result=3")
+    expect(tool, 0, checks("time,status,code", "ok,200", "ok,301"))
+    expect(tool, 7200, checks("time,code,health", "200,up", "503,down"))
+    expect(tool, 7200, checks("time,up,error", "1,0", "0,1"))
     counted = checks("time,total,sent,failed", "1,1,0", "1,1,1")
-    assert "'result=failed'" in expect(None, counted, [])
-    assert "--only" in expect(None, counted, ["--columns", "result=failed"])
-    expect(None, checks("Time,up,blog", "1,1", "1,1") + f"\n{BEGIN + 300 * 600},1,0.25", [])
-    expect(7200, checks("time,site,up", "shop,1", "shop,0") + f"\n{BEGIN + 300 * 599},new,1", ["--services", "all"])
-    expect(7200, "Datum;Uhrzeit;Status" + "".join(f"\n1.11.2025;{h}:00;{'down' if h in (3, 4) else 'ok'}" for h in range(24)), [])
-    changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
-    assert "'where=a'  met" in expect(None, changes, ["--interval", "365d"])
-    turns = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 != 1 or not 900 <= i < 1260)}" for i in range(3000))
-    for services, want in (("all", 7200), ("one", 2400), ("any", 0)):
-        expect(want, turns, ["--services", services])
+    assert "'failed' may have results" in expect(tool, (0, 7200), counted)
+    assert "--only" in expect(tool, None, counted, "--columns", "result=failed")
+    expect(tool, (0, 5400), checks("time,up,blog", "1,1", "1,0.25"))
+    expect(tool, (0, 7200), checks("time,up,blog", "1,up", "1,degraded"))
+    expect(tool, (7200, 180000), checks("time,up,blog", "1,0", "0,0"))
+    expect(tool, 7200, checks("time,up,blog", "1,1", "1,0"), "--services", "all")
+    expect(tool, (0, 7200), checks("time,up,blog", "1,1", "1,null"))
+    expect(tool, 0, checks("time,up,certificate", "1,", "1,ok"))
+    expect(tool, 7200, checks("time,status,ipv6", "up,0", "down,0"))
+    expect(tool, 7200, checks("time,up,took", "1,0.25", "0,1"))
+    expect(tool, 0, checks("time,up,message", "1,OK", "1,slow answer"))
+    expect(tool, 7200, checks("time,up,exit_code,error count,site", "1,0,0,0", "0,1,1,0"))
+    expect(tool, 7200, checks("time,up,ssl_ok", "1,1", "0,1"))
+    expect(tool, 7200, checks("time,site,up", "shop,1", "shop,0") + f"\n{BEGIN + 300 * 599},new,1", "--services", "all")
+    expect(tool, 7200, "Datum;Uhrzeit;Status" + "".join(f"\n1.11.2025;{h}:00;{'down' if h in (3, 4) else 'ok'}" for h in range(24)))
+    for title, length in (("duration_ms", "120"), ("duration", "120"), ("duration", "0.3 s")):
+        expect(tool, 7200, checks(f"timestamp,status,{title}", f"up,{length}", f"down,{length}"))
+    timed = checks("timestamp,http_code,duration_seconds", "200,0.3", "503,0.3")
+    assert "result=TITLE" in expect(tool, None, timed, "--except", "http_code=200")
+    expect(tool, 7200, timed, "--except", "http_code=200", "--columns", "result=http_code")
+    rng = random.Random(1)  # Neither a time that repeats nor the backend that answered names a site.
+    for title, values in (("took", ["10 ms", "11 ms", "12 ms"] * 1700), ("host", rng.choices(("web-1", "web-2"), k=5000))):
+        expect(tool, 3000, f"time,up,{title}" + "".join(f"\n{BEGIN + 60 * i},{int(i % 100 != 7)},{values[i]}" for i in range(5000)))
+
+
+def check_results(tool: str) -> None:
     for word in ("ok", "pass", "200"):
-        expect(0, checks("time,result", word, word), ["--only", "result=fail"])
-    expect(0, checks("time,result", "gut", "gut"), ["--only", "result=fail", "--except", "result=gut"])
+        expect(tool, 0, checks("time,result", word, word), "--only", "result=fail")
+    expect(tool, (0, 180000), checks("time,result", "gut", "gut"), "--only", "result=fail")
+    expect(tool, 0, checks("time,result", "gut", "gut"), "--only", "result=fail", "--except", "result=gut")
+    for title, good, word in (("result", "ok", "down"), ("result", "ok", "Timeout"), ("success", "true", "false")):
+        left, only = checks(f"time,{title}", good, word) + f"\n{BEGIN + 300 * 600},fail", ["--only", f"{title}=fail"]
+        assert f"--except '{title}={word}'" in expect(tool, (300, 7500), left, *only)
+        expect(tool, 7500, left, *only, "--only", f"{title}={word}")
+        expect(tool, 300, left, *only, "--except", f"{title}={word}")
+    expect(tool, 300, checks("time,result", "ok", "slow") + f"\n{BEGIN + 300 * 600},fail", "--only", "result=fail")
+    for title, good in (("status", "up"), ("up", "1")):
+        slow = checks(f"time,{title}", good, "slow")
+        for flags in ([], ["--ignore-gaps"], ["--gaps-are-up"]):
+            expect(tool, (0, 7200), slow, *flags)
+        expect(tool, 0, slow, "--except", f"{title}=slow")
+    for no_code in ("None", "N/A", "-"):
+        expect(tool, 7200, checks("time,status", "200", no_code), "--except", "status=2*")
+    expect(tool, (0, 7200), checks("time,value", "1", "null"), "--except", "value=1")
+
+
+def check_services(tool: str) -> None:
+    changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
+    assert "'where=b'" in expect(tool, (0, 7200), changes, "--interval", "365d")
+    turns = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 != 1 or not 900 <= i < 1260)}" for i in range(3000))
+    twice = checks("time,up", "1", "1") + checks("", "1", "0")
+    for services, want in (("all", 7200), ("any", 0)):
+        expect(tool, want, turns, "--services", services)
+        expect(tool, want, twice, "--services", services)
+    expect(tool, 2400, turns, "--services", "one")
+    expect(tool, (2400, 7200), turns)
+    expect(tool, (0, 7200), twice)
     rng = random.Random(1)  # Failures by chance are those of one service.
     for share in (0.01, 0.05, 0.2):
         results = [rng.random() < share for _ in range(20000)]
-        expect(60 * sum(results), "time,up" + "".join(f"\n{BEGIN + 60 * i},{int(not r)}" for i, r in enumerate(results)), [])
+        flaky = "time,up" + "".join(f"\n{BEGIN + 60 * i},{int(not r)}" for i, r in enumerate(results))
+        check_bounds(tool, flaky, [], 60 * sum(results), share < 0.1)
 
-    def minutes(times: list[int], failed: list[int]) -> str:
-        return "time,status" + "".join(f"\n{BEGIN + 60 * m},{'down' if m in failed else 'up'}" for m in times)
+    def pair(main: Callable[[int], str], spare: Callable[[int], str]) -> str:
+        return "time,site,status" + "".join(f"\n{BEGIN + 60 * m},{name},{result(m)}" for m in range(3000)
+                                            for name, result in (("main", main), ("spare", spare)) if result(m))
 
-    silent = [*range(3001), *range(3120, 6000)]
-    said = expect(None, minutes(silent, [3000]), [])
-    assert "--interval 7200s  missed, with 2.00 h" in said and "--interval 60s  met, with 1" in said, said
-    expect(60, minutes(silent, [3000]), ["--interval", "60s"])
-    expect(60, minutes(silent, [2999]), [])  # The gap is between two good checks.
-    expect(240, minutes(silent, [2999, 3000, 3120, 3121]), [])  # It is far longer than the others between failures.
-    expect(7140, minutes([m for m in range(6000) if m != 220], list(range(101, 220))), [])  # Both readings agree.
-    faster = [*range(0, 3000, 30), *range(3000, 6000)]
-    for failed in ([300, 330, 360, 390], [2940, 2970, 3000], [0, 30, 60, 90]):
-        changed = minutes(faster, [*failed, *range(4000, 4005)])
-        assert "--interval 1800s  missed" in expect(None, changed, [])
-        expect(300 + sum(1800 if m < 3000 else 60 for m in failed), changed, ["--interval", "1800s"])
-    expect(900, minutes(faster, list(range(4000, 4015))), [])  # Both readings miss.
-    assert "--interval 1800s  met" in expect(None, minutes(faster, list(range(4000, 4005))), [])
+    paused = pair(lambda m: "" if m // 8 == 50 else "up", lambda m: "" if m // 8 == 50 else "down")
+    expect(tool, (0, 480), paused, "--services", "any")
+    expect(tool, 0, paused, "--services", "any", "--ignore-gaps")
+    retired = pair(lambda m: "down" if 2000 <= m < 2120 else "up", lambda m: "up" if m < 1000 else "")
+    for services in ("any", "all"):
+        expect(tool, 7200, retired, "--services", services)
+    planned = pair(lambda m: "down" if m < 60 else "up", lambda m: "work" if m < 60 else "up")
+    expect(tool, 0, planned, "--services", "any", "--maintenance", "status=work")
+    expect(tool, 3600, planned, "--services", "all", "--maintenance", "status=work")
 
-    for title, good, word in (("result", "ok", "down"), ("result", "ok", "Timeout"), ("success", "true", "false")):
-        left = checks(f"time,{title}", good, word) + f"\n{BEGIN + 300 * 600},fail"
-        only = ["--only", f"{title}=fail"]
-        assert f"--only '{title}={word}'  missed" in expect(None, left, only)
-        expect(7500, left, [*only, "--only", f"{title}={word}"])
-        expect(300, left, [*only, "--except", f"{title}={word}"])
-    expect(300, checks("time,result", "ok", "slow") + f"\n{BEGIN + 300 * 600},fail", ["--only", "result=fail"])
 
-    assert "'result=blog'  missed" in expect(None, checks("time,up,blog", "1,1", "1,0.25"), [])
-    expect(7200, checks("time,up,response", "1,0.25", "0,1"), [])
-    assert "'result=code'" in expect(None, checks("time,status,code", "ok,200", "ok,503"), [])
-    expect(0, checks("time,status,code", "ok,200", "ok,503"), ["--columns", "result=status"])
-    expect(0, checks("time,status,code", "ok,200", "ok,301"), [])
-    expect(7200, checks("time,status,code", "ok,200", "down,503"), [])
+def check_verdicts(tool: str) -> None:
+    def says(status: int, begin: str, text: str, *flags: str) -> str:
+        ran = run(tool, text.encode(), ["--fail-on-miss", *flags])
+        first = ran.stdout.decode().partition("\n")[0]
+        assert ran.returncode == status and first.startswith(begin), f"{status} and '{begin}' were expected, but with {flags}: {ran}"
+        return first
 
-    for no_code in ("None", "N/A", "-"):
-        expect(7200, checks("time,status", "200", no_code), ["--except", "status=2*"])
-    expect(0, checks("time,value", "1", "null"), ["--except", "value=1"])
-
-    timed = checks("timestamp,http_code,duration_seconds", "200,0.3", "503,0.3")
-    assert "steady pace" in expect(None, timed, ["--except", "http_code=200"])
-    expect(7200, timed, ["--except", "http_code=200", "--columns", "result=http_code"])
+    month, rng = range(30 * 1440), random.Random(1)
+    silent = minutes((m for m in month if not 3000 < m < 3120), [3120])
+    assert says(3, "not proven: ", silent).endswith(
+        "with 1.00 min down (at most 2.00 h) of 43.2 min allowed; 99.7 % of the time was watched; gaps may hide downtime: --ignore-gaps leaves them out")
+    assert "of 43.1 min allowed" in says(0, "yes: ", silent, "--ignore-gaps")
+    assert "of 43.2 min allowed" in says(0, "yes: ", silent, "--gaps-are-up")
+    says(3, "no: ", minutes((m for m in month if not 3000 < m < 3120), range(44)))
+    assert "covers" not in says(0, "yes: ", minutes((m for m in month[2:-2] if m % 2000 != 9), range(100, 110)))
+    for jitter in (2, 14, 29):
+        says(0, "yes: ", "time,status" + "".join(f"\n{BEGIN + 60 * m + rng.randint(-jitter, jitter)},up" for m in month))
+    half = minutes(month[:15 * 1440])
+    assert says(3, "yes: ", half).endswith("; the file covers only 2025-11-01 00:00 to 2025-11-16 00:00")
+    says(0, "yes: ", half, "--allow-partial")
+    says(3, "not proven: ", minutes(m for m in month[:15 * 1440] if not 3000 < m < 3120), "--allow-partial")
+    running = subprocess.run([tool, "--objective", "99.9", "--fail-on-miss", "-"], capture_output=True, text=True, check=False,
+                             input="time,status" + "".join(f"\n{int(time.time()) - ago},up" for ago in range(300, 0, -1)))
+    assert running.returncode == 0 and running.stdout.startswith("yes, so far: "), running
+    says(2, "", half, "--output", "--json")
+    says(0, "yes: ", f"start,minutes,--x\n{BEGIN},1,a", "--only=--x=a")
 
 
 def main() -> int:
-    check_fixed_cases(sys.argv[1])
+    for check_cases in (check_text, check_columns, check_results, check_services, check_verdicts) if len(sys.argv) == 2 else ():
+        check_cases(sys.argv[1])
     seeds = [int(sys.argv[2])] if len(sys.argv) > 2 else range(20 * len(LAYOUTS))
     for seed in seeds:
         try:

@@ -4,8 +4,8 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
+#include "../common/plain_text.hpp"
 #include "curve.hpp"
-#include "json_report.hpp"
 #include "model_objective.hpp"
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
@@ -14,12 +14,11 @@
 #include <perdure/availability/structure/system_times.hpp>
 #include <perdure/availability/text.hpp>
 
-#include <boost/algorithm/string/replace.hpp>
-
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <format>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -60,15 +59,7 @@ namespace detail {
 /// At most `width` characters of a name, and so many spaces that there are as many.
 inline std::string padded(std::string_view name, std::size_t width)
 {
-    std::string out;
-    for (char const c : plain(name)) {
-        bool const begins = (static_cast<unsigned char>(c) & 0xc0U) != 0x80;
-        if (begins && width-- == 0) {
-            return out;
-        }
-        out += c;
-    }
-    return out + std::string(width, ' ');
+    return std::format("{0:{1}.{1}}", plain(name), width);
 }
 
 } // namespace detail
@@ -184,6 +175,8 @@ inline void add_json(objective_forecast const& o, detail::json::object& report)
 
 inline void print_json(answers const& a, std::ostream& out)
 {
+    using detail::json::value;
+    auto const finite = [](double x) { return std::isfinite(x) ? value(x) : value(); };
     detail::json::object report{{"model", a.title}, {"unavailability", a.down}};
     if (auto const& x = a.interval) {
         report["interval"] = {{"sure", x->sure.level()},
@@ -192,9 +185,9 @@ inline void print_json(answers const& a, std::ostream& out)
                               {"upper", x->upper.value()}};
     }
     if (a.times) {
-        report.insert({{"failures_per_hour", a.times->failures},
-                       {"mean_up_hours", a.times->mean_up},
-                       {"mean_down_hours", a.times->mean_down}});
+        report.insert({{"failures_per_hour", finite(a.times->failures)},
+                       {"mean_up_hours", finite(a.times->mean_up)},
+                       {"mean_down_hours", finite(a.times->mean_down)}});
     }
     if (a.objective) {
         add_json(*a.objective, report);
@@ -209,24 +202,24 @@ inline void print_json(answers const& a, std::ostream& out)
     for (auto const& [name, down, x] : a.events) {
         components.push_back({{"name", name},
                               {"down", down},
-                              {"birnbaum", x.birnbaum},
-                              {"criticality", x.criticality},
-                              {"diagnostic", x.diagnostic},
-                              {"achievement_worth", x.achievement_worth},
-                              {"reduction_worth", x.reduction_worth}});
+                              {"birnbaum", finite(x.birnbaum)},
+                              {"criticality", finite(x.criticality)},
+                              {"diagnostic", finite(x.diagnostic)},
+                              {"achievement_worth", finite(x.achievement_worth)},
+                              {"reduction_worth", finite(x.reduction_worth)}});
     }
     for (auto const& p : a.curve) {
         curve.push_back({p.time / availability::hours(1), p.down});
     }
     if (!a.sets.empty()) {
-        report.insert({{"minimal_cut_sets", 0},
+        auto const exact = detail::number_in<std::uint64_t>(a.sets);
+        auto const rounded = detail::number_in<double>(a.sets).value_or(HUGE_VAL);
+        report.insert({{"minimal_cut_sets", exact ? value(*exact) : finite(rounded)},
                        {"most_probable", causes},
                        {"components", components},
                        {"curve", curve}});
     }
-    // The count may have more digits than a number of Boost.JSON.
-    std::string const count = "\n  \"minimal_cut_sets\": ";
-    out << boost::replace_first_copy(detail::laid_out(report), count + "0", count + a.sets);
+    out << detail::json_line(report) << '\n';
 }
 
 } // namespace tool

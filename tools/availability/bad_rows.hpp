@@ -54,25 +54,11 @@ private:
         skipped_.emplace(row.line, error.what());
     }
 
-    /// How far a time may be off, if the list mixes clocks. Only bad rows need it.
-    [[nodiscard]] std::chrono::hours margin() const
-    {
-        if (!margin_) {
-            bool zoned = false, local = false;
-            for (auto const& row : table_.rows)
-                for (auto const& text : {table_.begin_of(row), table_.end_of(row)})
-                    if (auto const t = read_time(text, order_))
-                        (t->zoned ? zoned : local) = true;
-            margin_ = zoned && local ? widest_zone : std::chrono::hours(0);
-        }
-        return *margin_;
-    }
-
-    /// The moments that a cell may mean: its time, or else its day in any zone.
+    /// The moments that a cell may mean: its time, or else its day, in any zone.
     [[nodiscard]] std::optional<time_span> moments_of(std::string_view cell) const
     {
         if (auto const t = read_time(cell, order_))
-            return time_span(t->at - margin(), t->at + margin());
+            return time_span(t->at - widest_zone, t->at + widest_zone);
         time_scanner in(cell);
         auto const date = scan_day(in, order_);
         if (!date || (order_ == date_order::unknown && (date->ambiguous || date->short_year)))
@@ -135,7 +121,6 @@ private:
     incident_table const& table_;
     date_order order_;
     std::optional<time_span> period_;
-    mutable std::optional<std::chrono::hours> margin_;
     std::map<std::size_t, std::string> skipped_;
 };
 

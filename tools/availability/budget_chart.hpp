@@ -34,10 +34,12 @@ public:
 
     void draw(std::ostream& out)
     {
-        c_.text(24, 28, verdict(r_), "start", 15, ink, "font-weight='bold'");
+        c_.text(24, 28, verdict(r_), "start", r_.most == r_.down ? 15 : 13, ink,
+                "font-weight='bold'");
         c_.text(24, 48, reached_text(r_), "start", 12, line_colour);
         bands(r_.unwatched, unwatched_colour, "not watched");
         bands(r_.windows, window_colour, "maintenance");
+        bands(r_.unclear, unclear_colour, "unclear");
         bands(r_.outages, outage_colour, "incident");
         budget_axis();
         time_axis();
@@ -52,6 +54,7 @@ private:
                             bottom = height - 72, legend = height - 20;
     static constexpr char const* unwatched_colour = "#dfe3e8";
     static constexpr char const* window_colour = "#f7dc8f";
+    static constexpr char const* unclear_colour = "#cdb8e6";
     static constexpr char const* outage_colour = "#ee9a90";
     static constexpr char const* budget_colour = "#2a6fb0";
 
@@ -136,11 +139,11 @@ private:
             tick(t, t == floor<days>(t) ? iso_time(t).substr(0, 10) : iso_time(t).substr(11));
     }
 
-    /// Time that nobody watched has no budget, so this line is level there.
+    /// Time that the file does not cover has no budget, so this line is level there.
     void even_spending()
     {
         std::vector<time_span> const whole{{begin_, begin_ + r_.length}};
-        auto const judged = without(whole, r_.unwatched);
+        auto const judged = without(whole, r_.outside);
         constexpr char const* dashed = "stroke-dasharray='6 4'";
         falling_line(judged, ms(r_.budget) / ms(covered_by(judged)), whole.front().second,
                      std::string("stroke='") + line_colour + "' " + dashed);
@@ -156,11 +159,8 @@ private:
         c_.line(legend_x_, legend, legend_x_ + 22, legend, budget_colour, 2.2);
         name_in_legend("budget left");
         label_outages();
-        availability::duration const rest = r_.budget - r_.down;
-        c_.text(right, top - 12,
-                r_.met() ? availability::to_text(rest) + " left"
-                         : availability::to_text(-rest) + " overspent",
-                "end", 12, r_.met() ? budget_colour : accent, "font-weight='bold'");
+        c_.text(right, top - 12, rest_text(r_), "end", 12, r_.met() ? budget_colour : accent,
+                "font-weight='bold'");
     }
 
     /// A label stands beside the drop of its outage, so labels cannot overlap.

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_CHECK_ROWS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_CHECK_ROWS_HPP
 
-#include "check_layout.hpp"
+#include "check_columns.hpp"
 #include "incidents.hpp"
 #include "input_text.hpp"
 
@@ -16,6 +16,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace tool::detail {
 
@@ -25,16 +26,20 @@ public:
     /// Returns false to stop.
     using visitor = std::function<bool(table_row const&, time_point)>;
 
-    check_rows(input const& in, check_layout const& layout, row_selection& selection,
+    check_rows(input const& in, check_columns const& columns, row_selection& selection,
                date_order order)
-        : in_(in), layout_(layout), selection_(selection), order_(order)
+        : in_(in),
+          layout_(columns.layout),
+          results_(columns.results),
+          selection_(selection),
+          order_(order)
     {
     }
 
     void for_each(visitor const& visit)
     {
         if (sorted_.empty())
-            return stream([&](table_row const& row) {
+            return layout_.stream(in_, [&](table_row const& row) {
                 auto const at = time_of(row);
                 return !at || visit(row, *at);
             });
@@ -52,8 +57,10 @@ public:
         row_splitter splitter{layout_.table.separator};
         table_row row;
         std::size_t offset = 0;
-        for (std::string_view rest = text_; take(splitter, rest, row, true);) {
-            if (auto const at = is_check(row) ? time_of(row) : std::nullopt)
+        for (std::string_view rest = text_; splitter.take(rest, row);) {
+            if (splitter.open_quote)
+                refuse_open_quote(*splitter.open_quote);
+            if (auto const at = layout_.is_check(row) ? time_of(row) : std::nullopt)
                 sorted_.push_back({*at, static_cast<std::uint32_t>(offset),
                                    static_cast<std::uint32_t>(row.line)});
             offset = text_.size() - rest.size();
@@ -63,51 +70,31 @@ public:
 
     [[nodiscard]] bool is_zoned() const { return zoned_.value_or(false); }
 
+    /// The number of lost rows above this one.
+    [[nodiscard]] std::size_t losses_before(table_row const& row) const
+    {
+        return static_cast<std::size_t>(std::ranges::lower_bound(lost_lines_, row.line) -
+                                        lost_lines_.begin());
+    }
+
 private:
     struct row_place {
         time_point at;
         std::uint32_t offset, line;
     };
 
-    static bool take(row_splitter& splitter, std::string_view& rest, table_row& row, bool is_all)
-    {
-        bool const found = splitter.take(rest, row, is_all);
-        if (splitter.open_quote)
-            refuse_open_quote(*splitter.open_quote);
-        return found;
-    }
-
-    /// Exports that were joined repeat their titles.
-    [[nodiscard]] bool is_check(table_row const& row) const
-    {
-        auto const& columns = layout_.table.columns;
-        return row.line >= layout_.first_line && !row.cells.empty() &&
-               row.cell(columns.begin) != columns.titles[columns.begin].written;
-    }
-
-    void stream(auto const& visit) const
-    {
-        text_reader reader(in_);
-        row_splitter splitter{layout_.table.separator};
-        std::string text;
-        table_row row;
-        for (bool has_more = true; has_more;) {
-            has_more = reader.append_to(text);
-            std::string_view rest = text;
-            while (take(splitter, rest, row, !has_more))
-                if (is_check(row) && !visit(row))
-                    return;
-            text.erase(0, text.size() - rest.size());
-        }
-    }
-
-    /// Returns nothing if the filters leave the row out.
+    /// Returns nothing if the row is lost, or the filters leave it out.
     std::optional<time_point> time_of(table_row const& row)
     {
         auto const& table = layout_.table;
         auto const& columns = table.columns;
+        if (row.is_lost) {
+            if (lost_lines_.empty() || lost_lines_.back() < row.line)
+                lost_lines_.push_back(row.line);
+            return {};
+        }
         selection_.see(row);
-        if (selection_.is_filtered_by_other_than(layout_.results, row))
+        if (selection_.is_filtered_by_other_than(results_, row))
             return {};
         auto const t = incident_table::time_at(row, columns.begin_day, columns.begin, order_);
         if (!t)
@@ -116,7 +103,7 @@ private:
             (t->ambiguous || t->dotted || t->short_year)) {
             knows_order_ = true;
             order_ = order_of(columns, [this](auto const& see) {
-                stream([&](table_row const& other) { return see(other), true; });
+                layout_.stream(in_, [&](table_row const& other) { return see(other), true; });
             });
             return time_of(row);
         }
@@ -127,7 +114,7 @@ private:
                                            " a distance from UTC, unlike the times before it");
         zoned_ = has_zone;
         if (row.cells.size() > columns.titles.size() &&
-            layout_.results.front() + 1 == columns.titles.size())
+            results_.front() + 1 == columns.titles.size())
             throw text_error(row.line, "the row has more cells than there are titles; put quotes "
                                        "around cells that contain the separator");
         return t->at;
@@ -135,12 +122,14 @@ private:
 
     input const& in_;
     check_layout const& layout_;
+    std::vector<std::size_t> const& results_;
     row_selection& selection_;
     date_order order_;
     bool knows_order_ = false, is_in_utc_ = layout_.table.columns.is_in_utc();
     std::optional<bool> zoned_;
     std::string text_;
     std::deque<row_place> sorted_;
+    std::vector<std::size_t> lost_lines_;
 };
 
 } // namespace tool::detail

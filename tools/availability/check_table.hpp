@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <map>
 #include <optional>
-#include <set>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -29,23 +28,24 @@ namespace tool::detail {
 class check_reader {
 public:
     /// @throws std::invalid_argument if a row or a filter is wrong
-    check_reader(input const& in, check_layout layout, reading_options const& options)
-        : in_(in),
-          layout_(std::move(layout)),
+    check_reader(input const& in, check_columns columns, reading_options const& options)
+        : columns_(std::move(columns)),
           options_(options),
-          selection_(layout_.table, options.filters),
-          rows_(in, layout_, selection_, options.dates)
+          selection_(columns_.layout.table, options.filters),
+          rows_(in, columns_, selection_, options.dates)
     {
-        choose_columns();
+        // A filter on such a column selects rows, so the user knows what it is.
+        std::erase_if(columns_.sides, [this](auto& s) { return selection_.has_filter(s.place); });
+        if (options.services == service_choice::one)
+            columns_.results.resize(1);
         if (!survey()) {
             rows_.sort();
             survey();
         }
-        if (!series_.empty())
-            mixture_ = series_.begin()->second.results.front();
         while (options.services != service_choice::one && divide())
             survey();
-        collect();
+        if (is_combined() && take_sides_as_services())
+            survey();
     }
     check_reader(check_reader const&) = delete;
     check_reader& operator=(check_reader const&) = delete;
@@ -61,40 +61,24 @@ public:
         });
     }
 
-    std::vector<reading> readings()
+    /// Call it once. @throws std::invalid_argument if the rows have no results, or no interval
+    incident_list read()
     {
-        bool const has_columns = std::ranges::count(results_, true, &result_column::has_known) >
-                                 (results_.front().has_known ? 1 : 0);
-        auto const rivals = readings_of_other_columns();
-        bool const names_result = has_columns || !rivals.empty();
-        std::vector<reading> services;
+        require_results();
+        collect();
+        std::map<std::string, incident_list> services;
         for (auto& [flags, s] : series_)
             for (std::size_t r = 0; r != results_.size(); ++r)
-                if (r == 0 || results_[r].has_known)
-                    services.push_back(
-                        reading_of(flags + (names_result ? result_flag(results_[r].place) : ""),
-                                   s.results[r], results_[r]));
-        auto const turns =
-            services.size() == 1 ? merged(mixture_.rhythm.turns) : std::vector<time_span>();
-        bool const is_chosen =
-            options_.services == service_choice::any || options_.services == service_choice::all;
-        if (is_chosen)
-            read_as_services(turns, services.front().list);
-        auto const first = services.front();
-        auto all = readings_of(std::move(services), options_.services);
-        // Without the series, the rows may be one service that several probes check in turn.
-        auto one = keys_.empty() ? first : reading_of(" --services one", mixture_, results_[0]);
-        if (!is_chosen && (keys_.empty() ? has_columns && all.size() == 1 : !has_columns) &&
-            10 * covered_by(*one.list.watched) > 9 * covered_by(*all.back().list.watched))
-            all.push_back(std::move(one));
-        for (auto& r : all)
-            r.list.zoned = rows_.is_zoned();
-        describe(all.back().list, is_chosen);
-        all.insert(all.begin(), rivals.begin(), rivals.end());
-        return with_opposites(std::move(all), doubts(!turns.empty()),
-                              [this](reading_options const& other) {
-                                  return check_reader(in_, layout_, other).readings();
-                              });
+                services[flags + (results_.size() > 1 ? result_flag(results_[r].place) : "")] =
+                    s.results[r].finish();
+        bool const is_one = services.size() == 1;
+        auto list = combined(std::move(services), options_.services);
+        auto const& first = series_.begin()->second.results[0];
+        if (is_one && first.repeats && options_.services != service_choice::one)
+            add_turns(merged(first.turns), list);
+        list.zoned = rows_.is_zoned();
+        describe(list);
+        return list;
     }
 
 private:
@@ -102,63 +86,16 @@ private:
 
     struct series {
         std::vector<timeline> results;
-        std::vector<interleaving> others;
+        std::vector<interleaving> labels;
     };
 
     [[nodiscard]] std::vector<column_title> const& titles() const
     {
-        return layout_.table.columns.titles;
+        return columns_.layout.table.columns.titles;
     }
-
-    /// A column "certificate" may say "ok" all the time, while the one beside it says 503.
-    [[nodiscard]] std::vector<reading> readings_of_other_columns() const
+    [[nodiscard]] bool is_combined() const
     {
-        if (!options_.columns.result.empty() || options_.services != service_choice::unknown)
-            return {};
-        std::vector<reading> all;
-        for (std::size_t i = 0; i != others_.size(); ++i) {
-            bool const has_codes = titles()[others_[i]].has_word({"code", "http"}) &&
-                                   !selection_.has_filter(results_[0].place);
-            if (std::ranges::any_of(series_, [&](auto const& s) {
-                    auto const& other = s.second.others[i];
-                    return layout_.is_guessed ? other.may_be_result()
-                                              : has_codes && other.has_server_error_while_up;
-                }))
-                all.push_back(
-                    {result_flag(others_[i]),
-                     {},
-                     "this column changes between good checks, so it may have the results"});
-        }
-        return all;
-    }
-
-    /// While failed and good checks take turns, some of the unnamed services are down, but not all.
-    void read_as_services(std::vector<time_span> const& turns, incident_list& list) const
-    {
-        std::erase_if(list.incidents, [&](incident const& x) {
-            return !x.planned && is_within({x.begin, *x.end}, turns);
-        });
-        if (options_.services == service_choice::all)
-            for (auto const& [from, until] : turns)
-                list.incidents.push_back({0, from, until});
-    }
-
-    [[nodiscard]] std::vector<doubt> doubts(bool has_turns) const
-    {
-        auto all = doubts_of_gap(doubtful_gap_, options_);
-        if (has_turns && options_.services == service_choice::unknown)
-            all.emplace_back(doubt{" --services one", " --services all", options_}).other.services =
-                service_choice::all;
-        // One doubt has all words, because each doubt multiplies the readings.
-        doubt words{{}, {}, options_};
-        for (auto const& [title, word] : doubtful_words_) {
-            words.flag += flag("--except", title, word);
-            words.other_flag += flag("--only", title, word);
-            words.other.filters.push_back({row_filter::action::only, title, word});
-        }
-        if (!doubtful_words_.empty())
-            all.push_back(std::move(words));
-        return all;
+        return options_.services == service_choice::any || options_.services == service_choice::all;
     }
 
     /// A number names the column if its title does not.
@@ -170,30 +107,30 @@ private:
         return flag("--columns", "result", is_unique ? title : std::to_string(c + 1));
     }
 
-    void choose_columns()
+    /// The user has said that there are several services. They are here, unless others are known.
+    bool take_sides_as_services()
     {
-        std::erase_if(layout_.results, [this, first = layout_.results.front()](std::size_t c) {
-            return c != first && selection_.has_filter(c) && !layout_.is_wide &&
-                   !layout_.has_ones_for_up && !has_flags_for_up(titles()[c]);
-        });
-        results_.reserve(layout_.results.size());
-        for (std::size_t c : layout_.results)
+        if (!keys_.empty() || columns_.results.size() > 1)
+            return false;
+        auto const is_service = [](side_column const& s) {
+            return s.has == side_column::form::results;
+        };
+        for (auto const& s : columns_.sides)
+            if (is_service(s))
+                columns_.results.push_back(s.place);
+        return std::erase_if(columns_.sides, is_service) != 0;
+    }
+
+    /// Each pass counts the values again, and knows better which filters have matched.
+    void reset_results()
+    {
+        results_.clear();
+        results_.reserve(columns_.results.size());
+        for (auto const c : columns_.results)
             results_.emplace_back(
                 c, titles()[c], selection_,
-                layout_.has_ones_for_up ||
-                    (layout_.is_wide && !results_.empty() && results_[0].is_one_up()));
-        for (std::size_t c = 0; c != titles().size(); ++c) {
-            auto const& t = titles()[c];
-            // Numbers under such a title may repeat in turns, but name no service.
-            bool const is_measured =
-                (t.unit != 0 ||
-                 t.has_word({"ms", "latency", "duration", "rtt", "time", "bytes", "size"})) &&
-                !layout_.table.has_cell(
-                    c, [](auto cell) { return !is_missing(cell) && !is_digit(cell.front()); });
-            if (!is_measured && !layout_.table.columns.is_used(c) &&
-                std::ranges::count(layout_.results, c) == 0)
-                others_.push_back(c);
-        }
+                columns_.has_ones_for_up ||
+                    (!results_.empty() && has_flags_for_up(titles()[results_[0].place])));
     }
 
     series& series_of(table_row const& row)
@@ -210,7 +147,7 @@ private:
                                            flags);
         if (is_new)
             found->second = {std::vector<timeline>(results_.size()),
-                             std::vector<interleaving>(others_.size())};
+                             std::vector<interleaving>(columns_.labels.size())};
         return found->second;
     }
 
@@ -218,6 +155,7 @@ private:
     bool survey()
     {
         series_.clear();
+        reset_results();
         bool rises = false, falls = false;
         std::optional<time_point> before;
         rows_.for_each([&](table_row const& row, time_point at) {
@@ -225,11 +163,11 @@ private:
             falls = falls || at < before.value_or(at);
             before = at;
             auto& s = series_of(row);
-            auto const first = results_[0].sample_of(row, at, false);
+            auto const first = results_[0].sample_of(row, at);
             for (std::size_t r = 0; r != results_.size(); ++r)
-                s.results[r].measure(r == 0 ? first : results_[r].sample_of(row, at, false));
-            for (std::size_t i = 0; i != others_.size(); ++i)
-                s.others[i].add(row.cell(others_[i]), first, 16 + 2000 / series_.size());
+                s.results[r].measure(r == 0 ? first : results_[r].sample_of(row, at));
+            for (std::size_t i = 0; i != s.labels.size(); ++i)
+                s.labels[i].add(row.cell(columns_.labels[i]), first, 16 + 2000 / series_.size());
             return !(rises && falls);
         });
         return !(rises && falls);
@@ -240,21 +178,33 @@ private:
     {
         long most = 0;
         std::size_t best = 0;
-        for (std::size_t i = 0; i != others_.size(); ++i) {
-            bool const is_name =
-                titles()[others_[i]].has_word({"site", "service", "monitor", "host", "instance",
-                                               "target", "url", "endpoint", "name"});
+        for (std::size_t i = 0; i != columns_.labels.size(); ++i) {
+            bool const is_name = titles()[columns_.labels[i]].has_word(service_words);
             long evidence = 0;
             for (auto const& [flags, s] : series_)
-                evidence += s.others[i].evidence(is_name);
+                evidence += s.labels[i].evidence(is_name, s.results[0].is_even());
             if (evidence > most) {
                 most = evidence;
-                best = others_[i];
+                best = columns_.labels[i];
             }
         }
         if (most != 0)
             keys_.push_back(best);
         return most != 0;
+    }
+
+    void require_results() const
+    {
+        selection_.require_matches(
+            [this](std::size_t c) { return std::ranges::contains(columns_.results, c); });
+        if (std::ranges::any_of(results_, &result_column::has_known))
+            return;
+        auto const& tally = results_[0].tally;
+        throw std::invalid_argument(
+            !tally.unclear.empty()
+                ? question_about(tally)
+                : "no check has a result in the column " + in_quotes(tally.title) +
+                      (options_.filters.empty() ? "" : ", among those that the filters leave"));
     }
 
     void collect()
@@ -264,90 +214,78 @@ private:
         for (auto const& [flags, s] : series_)
             if (auto const& t = s.results.front(); t.is_steady())
                 longest = std::max(longest, t.pace());
-        auto const start = [&](timeline& t) {
-            auto const pace = t.pace() || t.samples() > 2 ? t.pace() : longest;
-            t.start(options_.interval ? options_.interval : pace, sample_side::after);
-        };
-        start(mixture_);
-        for (auto& [flags, s] : series_)
-            std::ranges::for_each(s.results, start);
+        for (auto& [flags, s] : series_) {
+            for (auto& t : s.results) {
+                auto const pace = t.pace() || t.samples() > 2 ? t.pace() : longest;
+                t.start(options_.interval ? options_.interval : pace, sample_side::after,
+                        options_.services);
+            }
+        }
+        reset_results();
         rows_.for_each([this](table_row const& row, time_point at) {
             auto& s = series_of(row);
-            for (std::size_t r = 0; r != results_.size(); ++r)
-                s.results[r].add(results_[r].sample_of(row, at, true));
-            if (!keys_.empty())
-                mixture_.add(results_[0].sample_of(row, at, false));
+            for (std::size_t r = 0; r != results_.size(); ++r) {
+                auto check = results_[r].sample_of(row, at);
+                check.losses = rows_.losses_before(row);
+                for (auto const& side : columns_.sides) {
+                    if (double const down = side.down_in(row.cell(side.place)); down > check.most) {
+                        check.most = down;
+                        failed_side_ = side;
+                    }
+                }
+                s.results[r].add(check);
+            }
             return true;
         });
-        for (auto const& [flags, s] : series_)
-            for (auto const& t : s.results)
-                doubtful_gap_ = std::max(doubtful_gap_, t.doubtful_gap());
-        // An --only that names one kind of failure may have overlooked the others.
-        for (auto const& r : results_)
-            for (auto const& word : r.words_for_up())
-                if (!r.is_up(word) && (names_failure(word) ||
-                                       (is_clear(word) && has_flags_for_up(titles()[r.place]))))
-                    doubtful_words_.emplace(r.tally.title, word);
-        selection_.require_matches([this](std::size_t c) {
-            auto const r = std::ranges::find(results_, c, &result_column::place);
-            if (r == results_.end())
-                return false;
-            // The only word in a column may be the user's failure under another name.
-            auto const words = r->words_for_up();
-            bool const is_known =
-                std::ranges::all_of(words, [&](auto const& w) { return r->is_up(w); });
-            if (!is_known && words.size() == 1)
-                doubtful_words_.emplace(r->tally.title, words.front());
-            return is_known || words.size() == 1;
-        });
-        // Beside a column "up", one that is never below 1 counts something, such as attempts.
-        for (auto& r : results_)
-            if (layout_.is_wide && !r.has_outage && has_flags_for_up(titles()[results_[0].place]) &&
-                !has_flags_for_up(titles()[r.place]))
-                r.has_known = false;
-        if (std::ranges::none_of(results_, &result_column::has_known) &&
-            results_[0].obstacle.empty())
-            throw std::invalid_argument(
-                "no check has a result in the column " + in_quotes(results_[0].tally.title) +
-                (options_.filters.empty() ? "" : ", among those that the filters leave"));
     }
 
-    static reading reading_of(std::string flags, timeline& t, result_column const& column)
+    /// While failed and good checks take turns, some of the unnamed services are down, but not all.
+    void add_turns(std::vector<time_span> const& turns, incident_list& list) const
     {
-        return {std::move(flags), t.finish(),
-                column.obstacle.empty() ? t.obstacle : column.obstacle};
+        if (options_.services == service_choice::any) {
+            std::erase_if(list.incidents, [&](incident const& x) {
+                return !x.planned && is_within({x.begin, x.end.value()}, turns);
+            });
+            return;
+        }
+        add_incidents(list, turns, {.unclear = !is_combined()});
+        if (!turns.empty() && !is_combined())
+            list.questions.emplace_back("failed and good checks take turns: say --services all if "
+                                        "they are of several services, or --services one");
     }
 
-    void describe(incident_list& list, bool with_all_results) const
+    void describe(incident_list& list) const
     {
-        auto const& columns = layout_.table.columns;
+        auto const& columns = columns_.layout.table.columns;
         for (auto const& r : results_)
-            if (list.statuses.empty() || (with_all_results && r.has_known))
-                list.statuses.push_back(r.tally);
+            list.statuses.push_back(r.tally);
+        if (failed_side_) {
+            bool const may_be_service = keys_.empty() && results_.size() == 1 &&
+                                        failed_side_->has == side_column::form::results;
+            list.questions.push_back(
+                "the column " + in_quotes(titles()[failed_side_->place].written) +
+                " may have results too: name the one that counts, as with" +
+                result_flag(results_[0].place) + (may_be_service ? ", or say --services all" : ""));
+        }
         for (std::size_t c = 0; c != titles().size(); ++c) {
-            auto const r = std::ranges::find(results_, c, &result_column::place);
-            if (columns.is_used(c) || r == results_.begin())
+            if (columns.is_used(c) || std::ranges::contains(columns_.results, c))
                 list.columns.emplace_back(c == columns.begin_day ? "start-day"
                                           : c == columns.begin   ? "time"
                                                                  : "result",
                                           titles()[c].written);
-            else if (!selection_.has_filter(c) && std::ranges::count(keys_, c) == 0 &&
-                     (r == results_.end() || !r->has_known))
+            else if (!selection_.has_filter(c) && !std::ranges::contains(keys_, c))
                 list.unused.push_back("the column " + in_quotes(titles()[c].written));
         }
     }
 
-    input const& in_;
-    check_layout layout_;
+    check_columns columns_;
     reading_options const& options_;
     row_selection selection_;
     check_rows rows_;
     std::vector<result_column> results_;
-    std::vector<std::size_t> others_, keys_; ///< columns that may divide the rows, and that do
+    std::vector<std::size_t> keys_;          ///< the columns that divide the rows
     std::map<std::string, series> series_;   ///< by the flags that choose them
-    std::pair<timeline::length, timeline::length> doubtful_gap_;
-    std::set<std::pair<std::string, std::string>> doubtful_words_; ///< after their columns' titles
-    timeline mixture_;                                             ///< of all rows
+    std::optional<side_column> failed_side_; ///< It has a failure beside a good check.
 };
 
 } // namespace tool::detail

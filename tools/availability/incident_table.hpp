@@ -8,7 +8,6 @@
 #include "table_text.hpp"
 #include "text_error.hpp"
 #include "written_time.hpp"
-#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -22,10 +21,6 @@
 // Finds the table in an incident list, and checks that its cells stand under the right titles.
 namespace tool::detail {
 
-inline std::string in_quotes(std::string_view cell)
-{
-    return "'" + std::string(perdure::detail::first_bytes(cell, 40)) + "'";
-}
 inline bool is_number(std::string_view cell)
 {
     return !cell.empty() && std::ranges::all_of(cell, is_digit);
@@ -155,6 +150,20 @@ inline incident_table find_table(std::string_view text, column_names const& name
     }
     table->rows.erase(table->rows.begin(), table->rows.begin() + std::ssize(table->above) + 1);
     return std::move(*table);
+}
+
+/// Removes the rows with zero bytes. Returns the error for a table in which they leave no gap.
+inline std::optional<text_error> take_lost_rows(incident_table& table)
+{
+    auto const first = std::ranges::find_if(table.rows, &table_row::is_lost);
+    if (first == table.rows.end()) {
+        return {};
+    }
+    text_error error(first->line,
+                     "the row has zero bytes, as a power cut leaves them, so incidents may "
+                     "be lost; add those, and remove the zero bytes");
+    std::erase_if(table.rows, [](table_row const& row) { return row.is_lost; });
+    return error;
 }
 
 /// A quote that is left open, and a stray one further down, would make a remark of the rows between them.

@@ -30,9 +30,10 @@ namespace tool {
 /// A time of being down.
 struct incident {
     std::size_t line = 0;
-    time_point begin;
-    std::optional<time_point> end; ///< nothing while it lasts
-    bool planned = false;          ///< a maintenance window, in which downtime does not count
+    time_point begin{};
+    std::optional<time_point> end{}; ///< nothing while it lasts
+    bool planned = false;            ///< a maintenance window, in which downtime does not count
+    bool unclear = false;            ///< It counts only in the most downtime, not in the least.
 };
 
 /// The values of a status column in the whole list, each with its number of rows.
@@ -40,8 +41,7 @@ struct status_tally {
     using counts = std::map<std::string, std::size_t, std::less<>>;
 
     std::string title;
-    counts counted{}, not_counted{};
-    bool is_understood = true; ///< or else its rows count, whatever they say
+    counts counted{}, not_counted{}, unclear{};
 };
 
 struct incident_list {
@@ -53,6 +53,9 @@ struct incident_list {
     std::vector<status_tally> statuses{};
     /// The times that the file covers, merged. Nothing for a list of incidents, which covers all.
     std::optional<std::vector<time_span>> watched{};
+    std::vector<time_span> gaps{};    ///< between its rows, merged; they may hide downtime
+    std::vector<time_span> extents{}; ///< from the first row to the last, of each needed service
+    std::vector<std::string> questions{}; ///< the flags that settle its unclear incidents
     std::vector<std::string> warnings{};  ///< readings that the user should check
     std::size_t samples = 0;              ///< if the file has samples
     std::chrono::milliseconds interval{}; ///< between samples
@@ -61,6 +64,17 @@ struct incident_list {
 };
 
 namespace detail {
+
+/// Names the most frequent of the unclear values, which is the likeliest to mean up. @pre it has one
+inline std::string question_about(status_tally const& status)
+{
+    auto const& value =
+        std::ranges::max_element(status.unclear, {}, [](auto const& v) { return v.second; })->first;
+    return in_quotes(value) + " in the column " + in_quotes(status.title) +
+           " may or may not be downtime: name each value that is with" +
+           flag("--only", status.title, "VALUE") + ", or each that is not, as with" +
+           escaped(flag("--except", status.title, value));
+}
 
 /// The order that all rows agree on; unknown if each date shows its own.
 /// @param for_each_row  calls its argument with each row
@@ -208,17 +222,16 @@ private:
 
     void read_rows()
     {
-        std::size_t filtered = 0, not_down = 0;
+        std::size_t filtered = 0;
         for (auto const& row : table_.rows) {
             auto const zoned = zoned_;
             try {
                 auto const kind = selection_.kind_of(row);
                 if (kind == row_kind::filtered) {
                     ++filtered;
-                } else if (kind == row_kind::not_down) {
-                    ++not_down;
-                } else {
+                } else if (kind != row_kind::not_down) {
                     auto x = read(row);
+                    x.unclear = kind == row_kind::unclear;
                     if (kind == row_kind::maintenance) {
                         mark_planned(x);
                     }
@@ -230,27 +243,23 @@ private:
                 zoned_ = zoned; // A skipped row does not set the list's clock.
             }
         }
-        auto const rows = [](std::size_t n) {
-            return std::to_string(n) + (n == 1 ? " row" : " rows");
-        };
         if (filtered != 0) {
-            list_.unused.push_back(rows(filtered) + " that the filters leave out");
-        }
-        if (not_down != 0) {
-            list_.unused.push_back(rows(not_down) + " whose " +
-                                   in_quotes(selection_.status_title()) + " is no downtime");
+            list_.unused.push_back(std::to_string(filtered) +
+                                   " of the rows, because of the filters");
         }
     }
 
     void count_statuses()
     {
         for (auto const c : selection_.status_columns()) {
-            status_tally tally{columns_.titles[c].written, {}, {}, selection_.understands_status()};
+            status_tally tally{columns_.titles[c].written};
             for (auto const& row : table_.rows) {
                 if (!bad_.skipped().contains(row.line) &&
                     !selection_.is_filtered_by_other_than({c}, row)) {
-                    bool const counts = selection_.kind_of(row) == row_kind::down;
-                    ++(counts ? tally.counted : tally.not_counted)[std::string(row.cell(c))];
+                    auto const kind = selection_.kind_of(row);
+                    ++(kind != row_kind::down && kind != row_kind::unclear ? tally.not_counted
+                       : selection_.is_unclear(c, row)                     ? tally.unclear
+                                                       : tally.counted)[std::string(row.cell(c))];
                 }
             }
             list_.statuses.push_back(std::move(tally));
@@ -458,7 +467,7 @@ private:
             }
             bool const is_over =
                 (said && *said > x.begin) ||
-                has({"resolved", "closed", "fixed", "completed", "behoben"}, lower(row.cell(c)));
+                is_one_of(row.cell(c), {"resolved", "closed", "fixed", "completed", "behoben"});
             if (!x.end && is_over) {
                 hidden.push_back(&row);
             }
@@ -531,7 +540,8 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
                                     std::vector<row_filter> const& filters = {},
                                     std::optional<time_span> const& period = {})
 {
-    auto const table = detail::find_table(text, names);
+    auto table = detail::find_table(text, names);
+    auto const lost = detail::take_lost_rows(table);
     detail::row_selection const selection(table, filters);
     selection.require_matches([&](std::size_t c) {
         return selection.understands_status() && c == selection.status_columns().front() &&
@@ -540,14 +550,17 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
                });
     });
     auto list = detail::read_list(table, selection, order, names.has_end(), period);
-    auto log = detail::coverage_of(
-        table, selection, order, period.value_or(time_span(time_point::min(), time_point::max())));
+    auto log = detail::coverage_of(table, selection, order);
+    if (lost && !log.shows_lost_rows) {
+        throw text_error(*lost);
+    }
     list.is_log = log.is_log;
     if (log.watched && list.incidents.empty()) {
         list.zoned = log.zoned;
     }
-    list.warnings = std::move(log.warnings);
     list.watched = std::move(log.watched);
+    list.gaps = std::move(log.gaps);
+    list.extents = std::move(log.extent);
     return list;
 }
 
@@ -556,7 +569,10 @@ inline incident_list read_maintenance(std::string_view text, date_order order = 
                                       std::vector<row_filter> const& filters = {},
                                       std::optional<time_span> const& period = {})
 {
-    auto const table = detail::find_table(text, {});
+    auto table = detail::find_table(text, {});
+    if (auto const lost = detail::take_lost_rows(table)) {
+        throw text_error(*lost);
+    }
     return detail::read_list(table, detail::row_selection::of_windows(table, filters), order, false,
                              period);
 }

@@ -5,8 +5,10 @@
 #define PERDURE_TOOLS_AVAILABILITY_INPUT_TEXT_HPP
 
 #include "input.hpp"
+#include "text_error.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -14,8 +16,7 @@
 #include <string>
 #include <string_view>
 #include <unicode/ucnv.h>
-#include <unicode/ucsdet.h>
-#include <unicode/ustring.h>
+#include <unicode/utf8.h>
 #include <utility>
 
 // The one way in which the tool reads text: as editors, spreadsheets and other systems save it.
@@ -41,101 +42,96 @@ inline std::shared_ptr<UConverter> converter_for(std::string const& name)
     return converter;
 }
 
-inline std::string encoding_of(std::string_view bytes)
+/// The plain sign for a character that looks like a space, a minus or a line end; else 0.
+inline char plain_sign(UChar32 c)
 {
-    UErrorCode status = U_ZERO_ERROR;
-    std::shared_ptr<UCharsetDetector> const detector(ucsdet_open(&status), ucsdet_close);
-    ucsdet_setText(detector.get(), bytes.data(), static_cast<std::int32_t>(bytes.size()), &status);
-    std::int32_t count = 0;
-    auto const* const matches = ucsdet_detectAll(detector.get(), &count, &status);
-    // ICU gives 80 to valid UTF-8 with few accents, and more to the same prose as Latin-1.
-    for (std::int32_t i = 0; i < count && ucsdet_getConfidence(matches[i], &status) >= 80; ++i)
-        if (std::string name = ucsdet_getName(matches[i], &status); name.starts_with("UTF-"))
-            return name;
-    // It tells other encodings apart by their languages, and a table has too few words for that.
-    bool const is_sure = count != 0 && ucsdet_getConfidence(matches[0], &status) >= 50;
-    std::string const name = is_sure ? ucsdet_getName(matches[0], &status) : "ISO-8859-1";
-    return name == "ISO-8859-1" ? "windows-1252" : name; // A later piece may have its extra signs.
-}
-
-/// Replaces characters that look like a space, a minus or a line end with plain ones, and drops
-/// those without width.
-inline std::string plain_signs(std::u16string text)
-{
-    std::erase_if(text,
-                  [](auto c) { return c == 0xfeff || c == 0x200b || c == 0x200e || c == 0x200f; });
-    for (auto& c : text) {
-        if (c == 0xa0 || c == 0x202f || c == 0x205f || c == 0x3000 || (c >= 0x2000 && c <= 0x200a))
-            c = ' ';
-        else if (c == 0x2212 || c == 0x2011)
-            c = '-';
-        else if (c == 0x85 || c == 0x2028 || c == 0x2029)
-            c = '\n';
-    }
-    std::string utf8(3 * text.size(), 0);
-    std::int32_t size = 0;
-    UErrorCode status = U_ZERO_ERROR;
-    u_strToUTF8WithSub(utf8.data(), static_cast<std::int32_t>(utf8.size()), &size, text.data(),
-                       static_cast<std::int32_t>(text.size()), 0xfffd, nullptr, &status);
-    return utf8.substr(0, static_cast<std::size_t>(size));
+    if (c == 0xa0 || c == 0x202f || c == 0x205f || c == 0x3000 || (c >= 0x2000 && c <= 0x200a))
+        return ' ';
+    if (c == 0x2212 || c == 0x2011)
+        return '-';
+    return c == '\r' || c == 0x85 || c == 0x2028 || c == 0x2029 ? '\n' : '\0';
 }
 
 } // namespace detail
 
-/// Gives an input's text piece by piece, as UTF-8 with plain signs and line feeds.
+/// Gives an input's text piece by piece, as UTF-8 with plain signs and line feeds. The input is
+/// UTF-8, unless its byte order mark or else the user names another encoding.
 class text_reader {
 public:
-    explicit text_reader(input const& in)
-        : in_(in), converter_(in.encoding.empty() ? nullptr : detail::converter_for(in.encoding))
+    explicit text_reader(input const& in) : in_(in)
     {
+        auto const first = in.piece(0);
+        UErrorCode status = U_ZERO_ERROR;
+        if (auto const* const marked = ucnv_detectUnicodeSignature(
+                first.data(), static_cast<std::int32_t>(first.size()), nullptr, &status))
+            encoding_ = marked;
+        from_ = detail::converter_for(encoding_);
     }
+    text_reader(text_reader const&) = delete;
+    text_reader& operator=(text_reader const&) = delete;
 
-    /// Returns false at the end. @throws std::invalid_argument where the bytes are no text
+    /// Returns false at the end. @throws text_error where the bytes are no text
     bool append_to(std::string& text)
     {
-        auto piece = in_.piece(next_++);
-        bool const has_more = !piece.empty();
-        unsigned char bits = 0;
-        for (char const c : piece)
-            bits |= static_cast<unsigned char>(c | (c - 1));
-        // ASCII says nothing about the encoding, so ICU sees the first piece that has more, and
-        // the next one for the rest of its last character.
-        if (!converter_ && bits >= 0x80)
-            converter_ = detail::converter_for(detail::encoding_of(piece + in_.piece(next_)));
-        if (converter_)
-            piece = converted(piece);
-        if (after_return_ || piece.find('\r') != std::string::npos) {
-            for (char const c : piece)
-                if (!std::exchange(after_return_, c == '\r') || c != '\n')
-                    text += c == '\r' ? '\n' : c;
-        } else {
-            text += piece;
-        }
-        return has_more;
+        auto const bytes = in_.piece(next_++);
+        auto const* from = bytes.data();
+        utf8_.resize(4 * (bytes.size() + pivot_.size()));
+        auto* to = utf8_.data();
+        UErrorCode status = U_ZERO_ERROR;
+        ucnv_convertEx(to_.get(), from_.get(), &to, to + utf8_.size(), &from, from + bytes.size(),
+                       pivot_.data(), &pivot_from_, &pivot_to_, pivot_.data() + pivot_.size(), 0,
+                       static_cast<UBool>(bytes.empty()), &status);
+        auto const old_size = text.size();
+        append_plain({utf8_.data(), to}, text);
+        auto const added = std::string_view(text).substr(old_size);
+        if (line_ == 1 && added.find('\0') < added.find('\n'))
+            throw text_error(1, "the text has zero bytes; if it is UTF-16 without a byte order "
+                                "mark, pass --encoding utf-16le or --encoding utf-16be");
+        line_ += static_cast<std::size_t>(std::ranges::count(added, '\n'));
+        if (status > U_ZERO_ERROR)
+            throw text_error(
+                line_ + static_cast<std::size_t>(std::count(pivot_from_, pivot_to_, u'\n')),
+                "the text is not valid " + encoding_ +
+                    "; correct this line, or name the encoding of the whole file, as with "
+                    "--encoding windows-1252 for a spreadsheet's export");
+        return !bytes.empty();
     }
 
 private:
-    std::string converted(std::string const& bytes)
+    /// Drops characters without width, and keeps one of the zero bytes that a power cut has left.
+    void append_plain(std::string_view utf8, std::string& text)
     {
-        std::u16string text(2 * bytes.size() + 4, 0);
-        auto const* from = bytes.data();
-        auto* to = text.data();
-        UErrorCode status = U_ZERO_ERROR;
-        ucnv_toUnicode(converter_.get(), &to, to + text.size(), &from, from + bytes.size(), nullptr,
-                       static_cast<UBool>(bytes.empty()), &status);
-        if (std::exchange(status, U_ZERO_ERROR) > U_ZERO_ERROR)
-            throw std::invalid_argument(
-                std::string("the text is cut off, damaged, or no ") +
-                ucnv_getName(converter_.get(), &status) +
-                "; save it as UTF-8, or name its encoding, as with --encoding windows-1252");
-        text.resize(static_cast<std::size_t>(to - text.data()));
-        return detail::plain_signs(std::move(text));
+        auto const is_special = [](char c) {
+            return c == '\r' || static_cast<signed char>(c) <= 0;
+        };
+        auto const* const bytes = reinterpret_cast<std::uint8_t const*>(utf8.data());
+        for (std::size_t at = 0; at != utf8.size();) {
+            auto const rest = utf8.substr(at);
+            auto const before = std::exchange(last_, ' ');
+            if (!is_special(rest[0]) && (rest[0] != '\n' || before != '\r')) {
+                auto const run =
+                    std::string_view(rest.begin(), std::ranges::find_if(rest, is_special));
+                text += run;
+                at += run.size();
+                continue;
+            }
+            auto const begin = at;
+            U8_NEXT_UNSAFE(bytes, at, last_);
+            if (char const sign = detail::plain_sign(last_); sign != 0)
+                text += sign;
+            else if (last_ != '\n' && (last_ != 0 || before != 0) && last_ != 0xfeff &&
+                     last_ != 0x200b && last_ != 0x200e && last_ != 0x200f)
+                text += utf8.substr(begin, at - begin);
+        }
     }
 
     input const& in_;
-    std::shared_ptr<UConverter> converter_;
-    std::size_t next_ = 0;
-    bool after_return_ = false;
+    std::string encoding_ = in_.encoding.empty() ? "UTF-8" : in_.encoding, utf8_;
+    std::shared_ptr<UConverter> from_, to_ = detail::converter_for("UTF-8");
+    std::array<UChar, 1024> pivot_{}; ///< ICU's buffer between the two converters
+    UChar *pivot_from_ = pivot_.data(), *pivot_to_ = pivot_.data();
+    std::size_t next_ = 0, line_ = 1;
+    UChar32 last_ = ' ';
 };
 
 /// The first bytes of the text.

@@ -19,7 +19,7 @@ namespace tool::detail {
 /** Collects the evidence that a column names services whose checks are interleaved.
  *
  *  It looks at each return of a value after rows with other values. A service returns at its own
- *  pace, or with another result if the rows are changes. A message or a response time returns by
+ *  pace, or with another result if the rows are changes. A message returns by
  *  chance, and later than usual, because the other rows have taken its turn.
  */
 class interleaving {
@@ -28,11 +28,7 @@ public:
     void add(std::string_view value, sample const& s, std::size_t most)
     {
         ++rows_;
-        has_server_error_while_up =
-            has_server_error_while_up ||
-            (value.size() == 3 && value[0] == '5' && s.down == 0. && !s.planned);
         if (latest_ == nullptr || latest_->first != value) {
-            changes_while_up_ += s.down == 0. && previous_.down == 0. ? 1U : 0U;
             auto const found = values_.find(value);
             latest_ = found != values_.end() ? &*found : nullptr;
         }
@@ -58,19 +54,13 @@ public:
 
     /// Returns like those of a service, minus the others. A service with one row never returns, but
     /// it may share its time with another. Values that rarely repeat are rather ids.
-    [[nodiscard]] long evidence(bool is_name) const
+    /// @param is_name  by its title; that counts unless the rows are even and its values are random
+    [[nodiscard]] long evidence(bool is_name, bool are_rows_even) const
     {
         bool const has_few = values_.size() < 16 && 2 * values_.size() <= rows_;
-        return (is_name ? returns_ : returns_at_pace_) + (has_few ? ties_ : 0);
+        bool const by_title = is_name && !(are_rows_even && returns_at_pace_ < 0);
+        return (by_title ? returns_ : returns_at_pace_) + (has_few ? ties_ : 0);
     }
-
-    /// Whether the value changes between good checks, and stays for a while, unlike a measurement.
-    [[nodiscard]] bool may_be_result() const
-    {
-        return changes_while_up_ != 0 && 2 * changes_while_up_ < rows_;
-    }
-
-    bool has_server_error_while_up = false; ///< A good check has a value such as 503.
 
 private:
     struct seen {
@@ -82,7 +72,7 @@ private:
 
     std::map<std::string, seen, std::less<>> values_;
     std::pair<std::string const, seen>* latest_ = nullptr; ///< saves the search if a value repeats
-    std::size_t rows_ = 0, changes_while_up_ = 0;
+    std::size_t rows_ = 0;
     long returns_ = 0, returns_at_pace_ = 0, ties_ = 0;
     sample previous_{};
 };

@@ -25,6 +25,7 @@
 #include <ctime>
 #include <exception>
 #include <iostream>
+#include <iterator>
 #include <optional>
 #include <sstream>
 #include <stdexcept>
@@ -43,8 +44,8 @@ availability --objective <percent> <history>    do we meet it this month? From a
 
   --json                 everything as JSON instead of a table
   --output <file>        where to write it; standard output otherwise
-  --encoding <name>      of text, such as windows-1252, if the detected one is wrong
-  --fail-on-miss         a missed objective or a partial answer makes the exit status 3
+  --encoding <name>      of text that is not UTF-8, such as windows-1252
+  --fail-on-miss         the exit status is 3 unless the objective is proven to be met
 
 For a model:
   --svg structure        a picture: block diagram or fault tree
@@ -73,10 +74,12 @@ For a history:
                          minutes, hours, start-day and end-day. Checks have time and result
   --interval <5min>      how long a sample counts; by default, their usual distance
   --services <which>     of several services, any or all must be up; one: the rows are of one service
-  --gaps-are-up          time that a log or samples do not cover is uptime, and not left out
+  --ignore-gaps          gaps in a log or samples are left out; otherwise they may be downtime
+  --gaps-are-up          all time that a log or samples do not cover is uptime
+  --allow-partial        --fail-on-miss accepts a file that covers only part of a past period
 
-Exit status: 0 done, 1 the input is wrong or has several readings (the message says where),
-2 wrong usage, 3 a miss with --fail-on-miss.
+Exit status: 0 done, 1 the input is wrong or unclear (the message says where),
+2 wrong usage, 3 with --fail-on-miss: missed, not proven, or only part of the period is covered.
 )";
 
 using tool::wrong_usage;
@@ -100,7 +103,7 @@ struct options {
         return picture == "budget" ||
                count_of({"--month", "--quarter", "--year", "--last", "--interval", "--gaps-are-up",
                          "--dates", "--columns", "--only", "--except", "--maintenance",
-                         "--maintenance-file", "--services"}) != 0;
+                         "--maintenance-file", "--services", "--ignore-gaps", "--allow-partial"}) != 0;
     }
 };
 
@@ -136,10 +139,12 @@ void check_options(options const& o)
     refuse_if(o.given.has("--windows") && o.question.maintenance.empty(),
               "--windows belongs to --maintenance-file");
     refuse_if(o.objective.empty() && (o.needs_history() || o.given.has("--fail-on-miss")),
-              "periods, filters, maintenance, --dates, --columns, --interval, --gaps-are-up, "
-              "--services, --svg budget and --fail-on-miss belong to --objective");
+              "periods, filters, maintenance, --dates, --columns, --interval, gaps, "
+              "--allow-partial, --services, --svg budget and --fail-on-miss belong to --objective");
     refuse_if(o.count_of({"--month", "--quarter", "--year", "--last"}) > 1,
               "give only one of --month, --quarter, --year and --last");
+    refuse_if(o.count_of({"--ignore-gaps", "--gaps-are-up"}) > 1,
+              "give only one of --ignore-gaps and --gaps-are-up");
     refuse_if(o.probability_only && o.count_of({"--cut-set-order", "--objective", "--svg"}) != 0,
               "--probability-only excludes --cut-set-order, --objective and --svg");
     refuse_if(!o.objective.empty() && !o.picture.empty() && o.picture != "budget",
@@ -161,16 +166,17 @@ options read_options(int argc, char** argv)
 try {
     using namespace tool;
     options o{{{argv + 1, argv + argc},
-               {"--json", "--fail-on-miss", "--gaps-are-up", "--probability-only"},
+               {"--json", "--fail-on-miss", "--gaps-are-up", "--ignore-gaps", "--allow-partial", "--probability-only"},
                {"--svg",      "--output", "--top",         "--objective",        "--month",
                 "--quarter",  "--year",   "--last",        "--interval",         "--cut-set-order",
                 "--only",     "--except", "--maintenance", "--maintenance-file", "--windows",
                 "--services", "--dates",  "--columns",     "--encoding",         "--mission"}}};
     auto& q = o.question;
-    q.gaps_are_up = o.given.has("--gaps-are-up");
     for (auto const& [word, value] : o.given.options) {
         if (word == "--svg") {
             choice(word, value, {"structure", "curve", "importance", "budget"});
+        } else if (word == "--ignore-gaps" || word == "--gaps-are-up") {
+            q.gaps = word == "--ignore-gaps" ? gap_choice::ignored : gap_choice::up;
         } else if (word == "--last") {
             q.last = length_option(word, value, "30d");
         } else if (word == "--interval") {
@@ -260,8 +266,17 @@ outcome judge_period(options const& o, tool::input history, std::ostream& out)
         notes.push_back("outside the period, " + std::to_string(skipped.size() - shown_max) +
                         " more");
     }
-    return {notes, o.picture.empty() ? std::vector<std::string>() : tool::detail::warnings_of(report.source),
-            !report.met() || report.source.is_partial};
+    outcome result{notes, {}, !report.met() || report.source.is_partial};
+    if (!o.picture.empty()) {
+        result.notes = report.source.warnings;
+        std::ranges::move(tool::detail::questions_of(report), std::back_inserter(result.notes));
+    }
+    if (report.part && report.over() && o.given.has("--fail-on-miss") &&
+        !o.given.has("--allow-partial")) {
+        result.notes.emplace_back("the file covers only part of the period; --allow-partial accepts that");
+        result.missed = true;
+    }
+    return result;
 }
 
 /// Reads the model again for each time. `notes` gets the first time at which it has no value.
@@ -444,9 +459,6 @@ int main(int argc, char** argv)
     } catch (wrong_usage const& e) {
         std::cerr << tool::detail::plain(e.what()) << "\n\n" << usage;
         return 2;
-    } catch (tool::several_readings const& e) {
-        std::cerr << "perdure-availability: " << e.what() << "\n";
-        return 1;
     } catch (std::exception const& e) {
         std::cerr << "perdure-availability: " << tool::detail::plain(e.what()) << "\n";
         return 1;

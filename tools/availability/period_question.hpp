@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -23,6 +22,9 @@ namespace tool {
 /// in both lists: "Monitor=shop" should select windows, but "Severity=major" should not.
 enum class window_choice { unknown, all, matching };
 
+/// By default, a gap counts in the most downtime, and not in the least.
+enum class gap_choice { unknown, ignored, up };
+
 struct period_question {
     double percent = 0;
     std::optional<period> when{};                                   ///< nothing: the current month
@@ -34,7 +36,7 @@ struct period_question {
     window_choice windows = window_choice::unknown;
     std::optional<std::chrono::milliseconds> last{};     ///< a rolling period, in place of `when`
     std::optional<std::chrono::milliseconds> interval{}; ///< of samples
-    bool gaps_are_up = false;                            ///< in place of being left out
+    gap_choice gaps = gap_choice::unknown;
     service_choice services = service_choice::unknown;
 
     [[nodiscard]] period period_at(time_point now) const
@@ -43,11 +45,6 @@ struct period_question {
         auto const rolling = last ? std::optional(time_span(now - *last, now)) : std::nullopt;
         return when.value_or(period{today.year() / today.month(), 1, rolling});
     }
-};
-
-/// The readings of a file disagree. The text has a line for each, and is safe for a terminal.
-struct several_readings : std::invalid_argument {
-    using std::invalid_argument::invalid_argument;
 };
 
 namespace detail {
@@ -64,23 +61,22 @@ inline void skip_future(incident_list& list, period when, time_point now)
     std::erase_if(list.incidents, is_skipped);
 }
 
-/// A filter on the status says what downtime is, so it does not concern windows.
-inline std::vector<row_filter> filters_of_windows(std::vector<row_filter> filters,
-                                                  incident_list const& list)
-{
-    for (auto const& status : list.statuses)
-        std::erase_if(filters,
-                      [&](row_filter const& f) { return lower(f.title) == lower(status.title); });
-    return filters;
-}
+} // namespace detail
 
-/// The list's times decide which of the two clocks applies.
-inline period_report report_of(period_question const& q, incident_list list,
-                               std::vector<row_filter> const& filters, time_point utc_now,
-                               time_point local_now)
+/// The list's times decide which of the two clocks applies. @throws std::invalid_argument
+inline period_report judge(period_question const& q, time_point utc_now, time_point local_now)
 {
-    if (q.gaps_are_up)
+    using namespace detail;
+    time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
+                                    q.period_at(std::max(utc_now, local_now)).span().second);
+    auto list = read_history(q.incidents, {q.dates, q.columns, q.filters, q.interval, q.services},
+                             by_either_clock);
+    if (q.gaps != gap_choice::unknown)
+        list.gaps.clear();
+    if (q.gaps == gap_choice::up) {
         list.watched.reset();
+        list.extents.clear();
+    }
     auto const now = list.zoned ? utc_now : local_now;
     auto when = q.period_at(now);
     skip_future(list, when, now);
@@ -89,6 +85,11 @@ inline period_report report_of(period_question const& q, incident_list list,
     if (q.maintenance.empty())
         return report_period(std::move(list), q.percent, when, now);
 
+    // A filter on the status says what downtime is, so it does not concern windows.
+    auto filters = q.filters;
+    for (auto const& status : list.statuses)
+        std::erase_if(filters,
+                      [&](auto const& f) { return lower(f.title) == lower(status.title); });
     auto const report_with = [&](std::vector<row_filter> const& wanted) {
         auto whole = list;
         for (auto const& [file, text] : q.maintenance) {
@@ -103,62 +104,14 @@ inline period_report report_of(period_question const& q, incident_list list,
     if (q.windows == window_choice::matching)
         return report_with(filters);
     auto report = report_with({});
-    if (q.windows == window_choice::unknown) {
-        perdure::availability::duration const hidden = report_with(filters).down - report.down;
-        if (hidden.count() > 0)
-            throw std::invalid_argument(
-                "--maintenance-file has windows that do not match the filters, and they would "
-                "hide " +
-                perdure::availability::to_text(hidden) +
-                " of downtime; say --windows matching to leave them out, or --windows all");
-    }
+    if (q.windows == window_choice::all)
+        return report;
+    if (auto const hidden = report_with(filters).most - report.most; hidden.count() > 0)
+        throw std::invalid_argument(
+            "--maintenance-file has windows that do not match the filters, and they would hide " +
+            amount(hidden) +
+            " of downtime; say --windows matching to leave them out, or --windows all");
     return report;
-}
-
-/// Whether the verdicts are the same, and the downtimes differ by at most a tenth.
-inline bool agree(std::vector<period_report> const& reports)
-{
-    auto const [least, most] = std::ranges::minmax_element(reports, {}, &period_report::down);
-    return 10 * (most->down - least->down) <= most->down &&
-           std::ranges::all_of(reports, [&](auto const& r) { return r.met() == reports[0].met(); });
-}
-
-} // namespace detail
-
-/** Answers the question, if all readings of the file agree.
- *  @throws several_readings if they do not; std::invalid_argument if a list is wrong
- */
-inline period_report judge(period_question const& q, time_point utc_now, time_point local_now)
-{
-    using namespace detail;
-    time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
-                                    q.period_at(std::max(utc_now, local_now)).span().second);
-    auto readings = read_history(
-        q.incidents, {q.dates, q.columns, q.filters, q.interval, q.services}, by_either_clock);
-    auto const filters = filters_of_windows(q.filters, readings.back().list);
-    std::vector<period_report> reports;
-    std::string lines;
-    bool has_obstacle = false;
-    for (auto& [flags, list, obstacle] : readings) {
-        auto const span = q.period_at(list.zoned ? utc_now : local_now).span();
-        if (!obstacle.empty()) {
-            has_obstacle = true;
-            lines += "\n " + plain(flags + "  " + obstacle);
-        } else if (&list == &readings.back().list || !list.watched ||
-                   without({span}, *list.watched) != std::vector{span}) { // not a retired service
-            reports.push_back(report_of(q, std::move(list), filters, utc_now, local_now));
-            lines += "\n " + plain(flags) + "  " + (reports.back().met() ? "met" : "missed") +
-                     ", " + amounts(reports.back());
-        }
-    }
-    if (!has_obstacle && agree(reports))
-        return std::move(reports.back());
-    if (std::ranges::count(readings, readings[0].obstacle, &reading::obstacle) ==
-            std::ssize(readings) &&
-        has_obstacle)
-        throw std::invalid_argument(readings[0].obstacle);
-    throw several_readings("the file has several readings, so there is no verdict; choose one:" +
-                           lines);
 }
 
 } // namespace tool

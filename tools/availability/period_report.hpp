@@ -5,7 +5,6 @@
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 
 #include "incidents.hpp"
-#include "json_report.hpp"
 #include "time_spans.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>
@@ -14,10 +13,9 @@
 #include <chrono>
 #include <cmath>
 #include <cstddef>
-#include <cstdio>
+#include <format>
 #include <optional>
 #include <ostream>
-#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -52,7 +50,7 @@ struct period_report {
     period when;
     std::chrono::milliseconds length;
     std::chrono::milliseconds gone; ///< of the period; all of it once it is over
-    std::chrono::milliseconds down; ///< times that overlap count once
+    std::chrono::milliseconds down; ///< the least that the file allows; overlaps count once
     std::chrono::milliseconds budget;
     std::size_t incidents = 0;        ///< that reach into the period
     bool lasting = false;             ///< one of them has not ended
@@ -64,19 +62,24 @@ struct period_report {
     std::optional<incident> longest{};
     incident_list source{}; ///< shows how the file was read
     // These are merged, and lie in the part of the period that is gone.
-    std::vector<time_span> outages{}; ///< without their parts in `windows`
-    std::vector<time_span> windows{}; ///< of maintenance
-    std::vector<time_span> unwatched{};
+    std::vector<time_span> outages{};    ///< without their parts in `windows`
+    std::vector<time_span> windows{};    ///< of maintenance
+    std::vector<time_span> unclear{};    ///< by rows or columns of unknown meaning
+    std::vector<time_span> outside{};    ///< not judged, so it has no budget
+    std::vector<time_span> unwatched{};  ///< `outside`, and the gaps between rows
+    std::chrono::milliseconds most{};    ///< `down`, `unclear`, and the gaps outside `windows`
+    std::optional<time_span> part{};     ///< all that the file covers, if that is not the period
     std::chrono::milliseconds watched{}; ///< `gone` without `unwatched`
 
-    /// The availability in the watched time so far, in percent.
+    /// The availability in the watched time so far, in percent; the least if the objective is met.
     [[nodiscard]] double reached() const
     {
-        return watched.count() == 0 ? 100
-                                    : 100 * static_cast<double>((watched - down).count()) /
-                                          static_cast<double>(watched.count());
+        auto const up = watched - down - detail::covered_by(met() ? unclear : decltype(unclear)());
+        return watched.count() == 0 ? 100 : 100. * up / watched;
     }
-    [[nodiscard]] bool met() const { return down <= budget; }
+    /// Without proof, the objective is neither met nor missed.
+    [[nodiscard]] bool met() const { return most <= budget; }
+    [[nodiscard]] bool missed() const { return down > budget; }
     [[nodiscard]] bool over() const { return gone == length; }
 };
 
@@ -86,38 +89,39 @@ inline constexpr std::chrono::days clock_lead_max{1};
 
 inline std::string iso_time(time_point t)
 {
-    using namespace std::chrono;
-    auto const day = floor<days>(t);
-    year_month_day const date(day);
-    hh_mm_ss const clock(floor<minutes>(t - day));
-    char text[80];
-    std::snprintf(text, sizeof text, "%04d-%02u-%02u %02d:%02d", static_cast<int>(date.year()),
-                  static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-                  static_cast<int>(clock.hours().count()),
-                  static_cast<int>(clock.minutes().count()));
-    return text;
+    return std::format("{:%F %R}", t);
 }
 
-[[noreturn]] inline void refuse_unwatched(std::vector<time_span> const& watched, period when,
+[[noreturn]] inline void refuse_unwatched(std::vector<time_span> const& extents, period when,
                                           time_point now)
 {
-    auto const range = [](time_point from, time_point until) {
-        return "from " + iso_time(from) + " to " + iso_time(until);
-    };
-    throw std::invalid_argument(
-        "the file covers none of the " + when.kind() + " " +
-        range(when.span().first, when.span().second) +
-        (watched.empty() || watched.front().first == time_point::min()
-             ? ""
-             : "; it reaches " +
-                   range(watched.front().first,
-                         watched.back().second == time_point::max() ? now : watched.back().second) +
-                   ". Choose a period with --month, --quarter, --year or --last"));
+    auto text = std::format("the file covers none of the {} from {} to {}", when.kind(),
+                            iso_time(when.span().first), iso_time(when.span().second));
+    for (auto const& [first, last] : extents) {
+        text += std::format("; it reaches from {} to {}", iso_time(first),
+                            iso_time(last == time_point::max() ? now : last));
+    }
+    throw std::invalid_argument(text +
+                                ". Choose a period with --month, --quarter, --year or --last");
 }
 
 inline text_error starts_in_future(incident const& x)
 {
     return {x.line, "the incident starts in the future"};
+}
+
+/// The part of the period so far that a service's rows cover, if they lack more than a few checks.
+inline std::optional<time_span> covered_part(incident_list const& list, time_span const& gone)
+{
+    using namespace std::chrono;
+    auto const slack = std::clamp<milliseconds>(3 * list.interval, minutes(1), hours(1));
+    for (auto const& [first, last] : list.extents) {
+        if (first < gone.second && last > gone.first &&
+            (first > gone.first + slack || last < gone.second - slack)) {
+            return time_span(std::max(first, gone.first), std::min(last, gone.second));
+        }
+    }
+    return {};
 }
 
 /** The present by the list's clock. That is ahead of ours if an incident starts after `now`.
@@ -141,8 +145,8 @@ inline time_point present_of(incident_list const& list, time_point now)
 
 } // namespace detail
 
-/** Adds up the downtime of one period outside its maintenance windows. These do not shorten the
- *  budget, but time that nobody has watched does.
+/** Adds up the least and the most downtime of one period outside its maintenance windows. These do
+ *  not shorten the budget, but time that the file does not cover does.
  *  @param now      by the list's clock, or up to a day behind it; incidents that last go on until then
  *  @throws std::invalid_argument if the period has not begun or was never watched, or an incident
  *          lies further ahead
@@ -163,10 +167,12 @@ inline period_report report_period(incident_list source, double percent, period 
         return time_span(std::clamp(x.begin, begin, begin + r.gone),
                          std::clamp(x.end.value_or(now), begin, begin + r.gone));
     };
-    std::vector<time_span> spans;
+    std::vector<time_span> spans, unclear;
     for (auto const& x : list.incidents) {
         if (x.planned) {
             spans.push_back(clipped(x));
+        } else if (x.unclear) {
+            unclear.push_back(clipped(x));
         }
     }
     auto const windows = detail::merged(spans);
@@ -178,7 +184,7 @@ inline period_report report_period(incident_list source, double percent, period 
     };
     std::optional<incident> longest_of_all;
     for (auto const& x : list.incidents) {
-        if (x.planned) {
+        if (x.planned || x.unclear) {
             continue;
         }
         r.latest = std::max(r.latest.value_or(x.begin), x.begin);
@@ -198,17 +204,24 @@ inline period_report report_period(incident_list source, double percent, period 
     if (!windows.empty()) {
         r.maintenance = detail::covered_by(windows);
     }
+    auto const known = detail::joined(r.outages, unclear);
+    r.unclear = detail::without(known, detail::joined(r.outages, windows));
+    auto const silent = detail::without({{begin, begin + r.gone}}, known);
     if (list.watched) {
-        r.unwatched =
-            detail::without(detail::without({{begin, begin + r.gone}}, *list.watched), r.outages);
+        r.outside = detail::without(silent, detail::joined(*list.watched, list.gaps));
     }
-    auto const unwatched = detail::covered_by(r.unwatched);
-    r.watched = r.gone - unwatched;
-    if (r.watched.count() == 0 && unwatched.count() != 0) {
-        detail::refuse_unwatched(*list.watched, when, now);
+    auto const gaps = detail::without(silent, detail::without(silent, list.gaps));
+    r.unwatched = detail::joined(r.outside, gaps);
+    r.watched = r.gone - detail::covered_by(r.unwatched);
+    auto const outside = detail::covered_by(r.outside);
+    if (outside == r.gone && outside.count() != 0) {
+        detail::refuse_unwatched(detail::extent_of(detail::merged(list.extents)), when, now);
     }
+    r.most =
+        r.down + detail::covered_by(r.unclear) + detail::covered_by(detail::without(gaps, windows));
+    r.part = detail::covered_part(list, {begin, begin + r.gone});
     r.budget = milliseconds(
-        std::llround((100 - percent) / 100 * static_cast<double>((r.length - unwatched).count())));
+        std::llround((100 - percent) / 100 * static_cast<double>((r.length - outside).count())));
     return r;
 }
 
@@ -271,22 +284,13 @@ inline std::string period_text(period p)
     if (p.rolling) {
         return "the last " + length_text(p.rolling->second - p.rolling->first);
     }
-    auto const month = static_cast<unsigned>(p.first.month());
-    auto text = std::to_string(static_cast<int>(p.first.year()));
-    if (p.months == 1) {
-        text += (month < 10 ? "-0" : "-") + std::to_string(month);
-    } else if (p.months == 3) {
-        text += "-Q" + std::to_string((month + 2) / 3);
-    }
-    return text;
+    return p.months == 1   ? std::format("{:%Y-%m}", p.first)
+           : p.months == 3 ? std::format("{:%Y}-Q{}", p.first, (unsigned{p.first.month()} + 2) / 3)
+                           : std::format("{:%Y}", p.first);
 }
 inline std::string period_name(period p)
 {
-    if (p.rolling || p.months != 1) {
-        return period_text(p);
-    }
-    return std::string(month_names[static_cast<unsigned>(p.first.month()) - 1]) + " " +
-           std::to_string(static_cast<int>(p.first.year()));
+    return p.rolling || p.months != 1 ? period_text(p) : std::format("{:%B %Y}", p.first);
 }
 
 /// "'Down' in 2 rows, 'Slow' in 1 row"
@@ -299,8 +303,8 @@ inline std::string tally_text(status_tally::counts const& values)
         if (shown++ == shown_max) {
             return text + ", and " + std::to_string(values.size() - shown_max) + " more";
         }
-        text += (text.empty() ? "" : ", ") + plain(in_quotes(value)) + " in " +
-                std::to_string(rows) + (rows == 1 ? " row" : " rows");
+        text += std::format("{}{} in {} row{}", text.empty() ? "" : ", ", in_quotes(value), rows,
+                            rows == 1 ? "" : "s");
     }
     return text.empty() ? "none" : text;
 }
@@ -313,50 +317,72 @@ inline std::string rounded_down(double percent, int decimals)
 }
 inline std::string watched_share(period_report const& r)
 {
-    double const percent = 100 * static_cast<double>(r.watched.count()) /
-                           std::max(static_cast<double>(r.gone.count()), 1.);
+    double const percent = 100. * r.watched / std::max(r.gone, std::chrono::milliseconds(1));
     return percent < 0.1 ? short_number(percent, "%.2g %%")
                          : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
 }
 
-inline std::string amounts(period_report const& r)
+inline std::string amount(std::chrono::milliseconds t)
 {
-    using perdure::availability::duration;
-    using perdure::availability::to_text;
-    return "with " + to_text(duration(r.down)) + " down of " + to_text(duration(r.budget)) +
-           " allowed";
+    return perdure::availability::to_text(perdure::availability::duration(t));
 }
+
 inline std::string verdict(period_report const& r)
 {
-    return std::string(r.met() ? "yes" : "no") + (r.over() || !r.met() ? "" : ", so far") +
-           (r.source.is_partial ? ", by partial data: " : ": ") +
-           short_number(r.percent, "%.10g %%") + " is " + (r.met() ? "met" : "missed") + " in " +
-           period_name(r.when) + ", " + amounts(r);
+    auto const [word, outcome] = r.met() ? std::pair{r.over() ? "yes" : "yes, so far", "is met"}
+                                 : r.missed() ? std::pair{"no", "is missed"}
+                                              : std::pair{"not proven", "may be missed"};
+    return std::format("{}{}: {:.10g} % {} in {}, with {} down{} of {} allowed", word,
+                       r.source.is_partial ? ", by partial data" : "", r.percent, outcome,
+                       period_name(r.when), amount(r.down),
+                       r.most == r.down ? "" : " (at most " + amount(r.most) + ")",
+                       amount(r.budget));
+}
+
+/// What remains of the budget, or by how much it is exceeded.
+inline std::string rest_text(period_report const& r)
+{
+    std::string const bound = r.most == r.down ? "" : "at least ";
+    return r.met()      ? bound + amount(r.budget - r.most) + " left"
+           : r.missed() ? bound + amount(r.down - r.budget) + " overspent"
+                        : "at most " + amount(r.budget - r.down) + " left";
 }
 
 inline std::string reached_text(period_report const& r)
 {
     // Two digits follow the last nine of the objective or of the result.
-    double const least = r.down.count() == 0 ? 1 : std::min(100 - r.reached(), 100 - r.percent);
+    double const least = r.reached() == 100 ? 1 : std::min(100 - r.reached(), 100 - r.percent);
     int const decimals = std::clamp(static_cast<int>(std::ceil(1 - std::log10(least))), 3, 9);
-    return rounded_down(r.reached(), decimals) + " reached" +
-           (r.unwatched.empty() ? ""
-                                : " in the " + watched_share(r) + " of the time that was watched");
+    auto const share = watched_share(r) + " of the time";
+    auto text = share + (r.met() || r.missed() ? " that was watched" : " was watched");
+    if (r.met() || r.missed()) {
+        text = (r.unclear.empty() ? ""
+                : r.met()         ? "at least "
+                                  : "at most ") +
+               rounded_down(r.reached(), decimals) + " reached" +
+               (r.unwatched.empty() ? "" : " in the " + text);
+    }
+    if (r.part) {
+        text += std::string("; ") + (r.source.extents.size() > 1 ? "one service" : "the file") +
+                " covers only " + iso_time(r.part->first) + " to " + iso_time(r.part->second);
+    }
+    return text;
 }
 
-inline std::vector<std::string> warnings_of(incident_list const& list)
+/// The flags that bring the least and the most downtime together.
+inline std::vector<std::string> questions_of(period_report const& r)
 {
-    auto all = list.warnings;
-    for (auto const& status : list.statuses) {
-        std::set<std::string> values;
-        for (auto const& counted : status.counted) {
-            values.insert(lower(counted.first));
+    std::vector<std::string> all;
+    if (!r.unclear.empty()) {
+        all = r.source.questions;
+        for (auto const& status : r.source.statuses) {
+            if (!status.unclear.empty()) {
+                all.push_back(question_about(status));
+            }
         }
-        if (values.size() > 1) {
-            all.push_back("several values of " + in_quotes(status.title) +
-                          " count as downtime: " + tally_text(status.counted) +
-                          "; choose with --only '" + status.title + "=VALUE'");
-        }
+    }
+    if (r.most != r.down + covered_by(r.unclear)) {
+        all.emplace_back("gaps may hide downtime: --ignore-gaps leaves them out");
     }
     return all;
 }
@@ -380,6 +406,9 @@ inline void print_reading(incident_list const& list, std::ostream& out)
         out << "status        " << plain(status.title) << "\n";
         out << "  counted     " << tally_text(status.counted) << "\n";
         out << "  not counted " << tally_text(status.not_counted) << "\n";
+        if (!status.unclear.empty()) {
+            out << "  unclear     " << tally_text(status.unclear) << "\n";
+        }
     }
     if (!list.skipped.empty()) {
         out << "bad rows      " << list.skipped.size() << " outside the period, skipped\n";
@@ -391,62 +420,62 @@ inline void print_reading(incident_list const& list, std::ostream& out)
 /// The answer in one line, and the numbers behind it.
 inline void print_period(period_report const& r, std::ostream& out)
 {
-    using detail::short_number;
-    using perdure::availability::duration;
-    using perdure::availability::to_text;
+    using namespace detail;
     auto const days = [](std::chrono::milliseconds t) {
         return short_number(static_cast<double>(t.count()) / 86400e3, "%.3g");
     };
-    out << detail::verdict(r) << "; " << detail::reached_text(r) << "\n";
-    for (auto const& warning : detail::warnings_of(r.source)) {
-        out << "note: " << detail::plain(warning) << "\n";
+    out << verdict(r) << "; " << reached_text(r);
+    for (auto const& question : questions_of(r)) {
+        if (!r.met() && !r.missed()) {
+            out << "; " << escaped(question);
+        }
+    }
+    out << "\n";
+    for (auto const& warning : r.source.warnings) {
+        out << "note: " << plain(warning) << "\n";
     }
     out << "\n";
     out << "objective     " << short_number(r.percent, "%.10g %%") << "\n";
-    out << r.when.kind() << std::string(14 - r.when.kind().size(), ' ')
-        << detail::period_name(r.when) << ", "
-        << (r.when.rolling ? "until " + detail::iso_time(r.when.rolling->second)
+    out << r.when.kind() << std::string(14 - r.when.kind().size(), ' ') << period_name(r.when)
+        << ", "
+        << (r.when.rolling ? "until " + iso_time(r.when.rolling->second)
             : r.over()     ? days(r.length) + " days"
                            : days(r.gone) + " of " + days(r.length) + " days gone")
         << "\n";
     if (r.source.watched) {
-        out << "watched       " << to_text(duration(r.watched)) << " of "
-            << to_text(duration(r.gone));
+        out << "watched       " << amount(r.watched) << " of " << amount(r.gone);
         if (auto const gaps = r.unwatched.size(); gaps != 0) {
             auto const longest = std::ranges::max(
                 r.unwatched, {}, [](time_span const& gap) { return gap.second - gap.first; });
-            out << "; " << to_text(duration(r.gone - r.watched)) << " in " << gaps
-                << (gaps == 1 ? " gap" : " gaps") << " not judged, the longest from "
-                << detail::iso_time(longest.first) << " to " << detail::iso_time(longest.second);
+            out << "; " << amount(r.gone - r.watched) << " in " << gaps
+                << (gaps == 1 ? " gap" : " gaps") << ", the longest from "
+                << iso_time(longest.first) << " to " << iso_time(longest.second);
         }
         out << "\n";
     }
-    out << "downtime      " << to_text(duration(r.down)) << " in " << r.incidents
+    out << "downtime      " << amount(r.down) << " in " << r.incidents
         << (r.incidents == 1 ? " incident" : " incidents") << (r.lasting ? ", one still lasts" : "")
         << "\n";
     if (r.maintenance) {
-        out << "maintenance   " << to_text(duration(*r.maintenance)) << ", not counted\n";
+        out << "maintenance   " << amount(*r.maintenance) << ", not counted\n";
     }
-    out << "budget        " << to_text(duration(r.budget)) << ", "
-        << (r.met() ? to_text(duration(r.budget - r.down)) + " left"
-                    : to_text(duration(r.down - r.budget)) + " overspent")
-        << "\n";
-    out << "last incident " << (r.latest ? detail::iso_time(*r.latest) : "none in the list")
-        << "\n";
+    out << "budget        " << amount(r.budget) << ", " << rest_text(r) << "\n";
+    out << "last incident " << (r.latest ? iso_time(*r.latest) : "none in the list") << "\n";
     if (auto const& x = r.longest) {
-        out << "longest       " << to_text(duration(*x->end - x->begin)) << ", from "
-            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end)
+        out << "longest       " << amount(*x->end - x->begin) << ", from " << iso_time(x->begin)
+            << " to " << iso_time(*x->end)
             << (x->line == 0 ? "" : ", in line " + std::to_string(x->line))
             << (r.incidents == 0 ? ", not counted\n" : "\n");
     }
-    detail::print_reading(r.source, out);
+    print_reading(r.source, out);
 }
 
 inline void print_period_json(period_report const& r, std::ostream& out)
 {
     using namespace detail;
-    auto const seconds = [](std::chrono::milliseconds t) {
-        return static_cast<double>(t.count()) / 1000;
+    auto const seconds = [](std::chrono::milliseconds t) { // Shell scripts compare whole numbers.
+        return t.count() % 1000 == 0 ? json::value(t.count() / 1000)
+                                     : json::value(static_cast<double>(t.count()) / 1000);
     };
     auto const object = [](auto const& pairs) {
         json::object fields;
@@ -459,10 +488,11 @@ inline void print_period_json(period_report const& r, std::ostream& out)
     for (auto const& s : list.statuses) {
         statuses.push_back({{"column", s.title},
                             {"counted", object(s.counted)},
-                            {"not_counted", object(s.not_counted)}});
+                            {"not_counted", object(s.not_counted)},
+                            {"unclear", object(s.unclear)}});
     }
-    auto const warnings = warnings_of(list);
-    json::object report{{"met", r.met()},
+    auto const questions = questions_of(r);
+    json::object report{{"met", r.met() || r.missed() ? json::value(r.met()) : json::value()},
                         {"objective_percent", r.percent},
                         {r.when.kind(), period_text(r.when)},
                         {r.when.kind() + "_over", r.over()},
@@ -470,10 +500,12 @@ inline void print_period_json(period_report const& r, std::ostream& out)
                         {"start", iso_time(r.when.span().first)},
                         {"watched_seconds", seconds(r.watched)},
                         {"unwatched_seconds", seconds(r.gone - r.watched)},
+                        {"covers_period", !r.part},
+                        {"questions", json::array(questions.begin(), questions.end())},
                         {"columns", object(list.columns)},
                         {"statuses", statuses},
                         {"skipped_rows", list.skipped.size()},
-                        {"warnings", json::array(warnings.begin(), warnings.end())}};
+                        {"warnings", json::array(list.warnings.begin(), list.warnings.end())}};
     if (list.is_partial) {
         report["partial"] = true;
     }
@@ -485,13 +517,15 @@ inline void print_period_json(period_report const& r, std::ostream& out)
                              {"start", iso_time(x->begin)},
                              {"seconds", seconds(*x->end - x->begin)}};
     }
-    report.insert({{"incidents", r.incidents}, {"down_seconds", seconds(r.down)}});
+    report.insert({{"incidents", r.incidents},
+                   {"down_seconds", seconds(r.down)},
+                   {"most_down_seconds", seconds(r.most)}});
     if (r.maintenance) {
         report["maintenance_seconds"] = seconds(*r.maintenance);
     }
     report.insert(
-        {{"budget_seconds", seconds(r.budget)}, {"left_seconds", seconds(r.budget - r.down)}});
-    out << laid_out(report);
+        {{"budget_seconds", seconds(r.budget)}, {"left_seconds", seconds(r.budget - r.most)}});
+    out << json_line(report) << '\n';
 }
 
 } // namespace tool

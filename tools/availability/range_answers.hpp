@@ -136,7 +136,7 @@ private:
             return number(*x);
         }
         if (in == place::answer && key_ == "error")
-            throw std::invalid_argument("Prometheus refused the query: " + w);
+            throw std::invalid_argument("Prometheus refused the query: " + escaped(w));
         if (in == place::labels)
             found.labels.back()[key_] = w;
         else if (in == place::warnings)

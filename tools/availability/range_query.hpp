@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-// Turns the series of a range query into readings.
+// Turns the series of a range query into incidents.
 namespace tool {
 
 namespace detail {
@@ -50,8 +50,8 @@ inline incident_table table_of_labels(range_answers const& answers)
 }
 
 /// Series with the same labels are pieces of one service. The labels that differ choose it.
-inline std::vector<reading> services_of(std::map<std::size_t, timeline>& chosen,
-                                        incident_table const& table)
+inline std::map<std::string, incident_list> services_of(std::map<std::size_t, timeline>& chosen,
+                                                        incident_table const& table)
 {
     std::map<std::size_t, std::string> flags;
     for (std::size_t c = 0; c != table.columns.titles.size(); ++c) {
@@ -61,12 +61,15 @@ inline std::vector<reading> services_of(std::map<std::size_t, timeline>& chosen,
                 flags[series.first] +=
                     flag("--only", table.columns.titles[c].written, label(series));
     }
-    std::map<std::string, std::vector<reading>> pieces;
+    std::map<std::string, std::map<std::string, incident_list>> pieces;
     for (auto& [number, points] : chosen)
-        pieces[flags[number]].push_back({{}, points.finish(), points.obstacle});
-    std::vector<reading> services;
-    for (auto const& [name, parts] : pieces)
-        services.emplace_back(combined(parts, service_choice::all)).flags = name;
+        pieces[flags[number]][std::to_string(number)] = points.finish();
+    std::map<std::string, incident_list> services;
+    for (auto& [name, parts] : pieces) {
+        auto& list = services[name] = combined(std::move(parts), service_choice::all);
+        list.extents = extent_of(joined(list.watched.value(), list.gaps));
+        list.gaps = without(list.extents, list.watched.value());
+    }
     return services;
 }
 
@@ -85,7 +88,7 @@ inline bool is_json(std::string_view text)
 /** Reads series whose values are the share of each step that was up. Filters select by labels.
  *  @throws std::invalid_argument if the text is something else
  */
-inline std::vector<reading> read_range_query(input const& in, reading_options const& options = {})
+inline incident_list read_range_query(input const& in, reading_options const& options = {})
 {
     using namespace detail;
     auto const sample_of = [](time_point at, double up) {
@@ -119,7 +122,7 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
     longest->second.repeats = true; // Points are never a list of changes.
     auto const step = options.interval ? options.interval : longest->second.pace();
     for (auto& [number, points] : series)
-        points.start(step, sample_side::before);
+        points.start(step, sample_side::before, options.services);
     bool has_means = false;
     read_answers(in, [&](std::size_t number, time_point at, double up) {
         auto const points = series.find(number);
@@ -133,13 +136,8 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         has_means = has_means || (up > 0 && up < 1);
         points->second.add(sample_of(at, up));
     });
-    std::pair<timeline::length, timeline::length> gap;
-    for (auto const& [number, points] : series)
-        gap = std::max(gap, points.doubtful_gap());
-    auto all = readings_of(services_of(series, table), options.services);
-    for (auto& r : all)
-        r.list.zoned = true;
-    auto& list = all.back().list;
+    auto list = combined(services_of(series, table), options.services);
+    list.zoned = true;
     list.warnings = answers.warnings;
     list.is_partial = !answers.warnings.empty();
     // Functions drop the metric's name, and the mean of a step with an outage is rarely just 0.
@@ -148,9 +146,7 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         list.warnings.emplace_back(
             "each point seems to be one scrape, so outages shorter than the step may be missing or "
             "count as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
-    return with_opposites(
-        std::move(all), doubts_of_gap(gap, options),
-        [&](reading_options const& other) { return read_range_query(in, other); });
+    return list;
 }
 
 } // namespace tool

@@ -9,20 +9,18 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
+#include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-// The ways in which one file can be understood, and those that follow from several services.
+// What the user has said about a file, and how its services make one whole.
 namespace tool {
 
 /// The whole is up if `any` service is, or only if `all` are. `one`: the rows are of one service.
 enum class service_choice { unknown, any, all, one };
 
-/// What the user has said about the file.
 struct reading_options {
     date_order dates = date_order::unknown;
     column_names columns{};
@@ -31,114 +29,82 @@ struct reading_options {
     service_choice services = service_choice::unknown;
 };
 
-struct reading {
-    std::string flags{}; ///< These choose it. Each begins with a blank.
-    incident_list list{};
-    std::string obstacle{}; ///< If it is not empty, the reading may be right, but has no result.
-};
-
 namespace detail {
 
-/// Returns " --only 'site=shop'", for a shell.
-inline std::string flag(std::string_view option, std::string_view name, std::string_view value)
-{
-    auto text = " " + std::string(option) + " '";
-    for (char const c : std::string(name) + "=" + std::string(value))
-        text += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return text + "'";
-}
-
-/// A choice that a reader has made without proof.
-struct doubt {
-    std::string flag, other_flag; ///< These confirm it, and choose the opposite.
-    reading_options other;        ///< with `other_flag`
-};
-
-/// The doubt about timeline::doubtful_gap(), unless the user has said how long a sample counts.
-inline std::vector<doubt>
-doubts_of_gap(std::pair<std::chrono::milliseconds, std::chrono::milliseconds> gap,
-              reading_options o)
-{
-    if (o.interval || gap.first.count() == 0)
-        return {};
-    auto const flag_of = [&o](std::chrono::milliseconds length) {
-        auto const whole = std::chrono::ceil<std::chrono::seconds>(length);
-        o.interval = whole;
-        return " --interval " + std::to_string(whole.count()) + "s";
-    };
-    return {{flag_of(gap.second), flag_of(gap.first), o}};
-}
-
-/// Puts the opposite of each doubt before a reader's own readings. @param read  takes other options
-inline std::vector<reading> with_opposites(std::vector<reading> own,
-                                           std::vector<doubt> const& doubts, auto const& read)
-{
-    std::vector<reading> all;
-    for (auto const& d : doubts) {
-        for (auto& r : read(d.other))
-            all.emplace_back(std::move(r)).flags += d.other_flag;
-        for (auto& r : own)
-            r.flags += d.flag;
-    }
-    std::ranges::move(own, std::back_inserter(all));
-    return all;
-}
-
-inline std::vector<time_span> spans_of(incident_list const& list, bool planned = false)
+/// The times of the incidents that are planned and unclear like `kind`.
+inline std::vector<time_span> spans_of(incident_list const& list, incident const& kind = {})
 {
     std::vector<time_span> spans;
     for (auto const& x : list.incidents)
-        if (x.planned == planned)
+        if (x.planned == kind.planned && x.unclear == kind.unclear)
             spans.emplace_back(x.begin, x.end.value());
     return merged(std::move(spans));
 }
 
-/// At each time, the services that are watched decide. One's maintenance hides no outage of another.
-inline reading combined(std::vector<reading> const& services, service_choice needed)
+inline void add_incidents(incident_list& list, std::vector<time_span> const& spans,
+                          incident const& kind = {})
 {
-    reading whole{needed == service_choice::any ? " --services any" : " --services all"};
-    std::vector<time_span> down, up, planned, watched;
+    for (auto const& [from, until] : spans)
+        list.incidents.push_back({0, from, until, kind.planned, kind.unclear});
+}
+
+/** Combines services, each of which counts from its first result to its last.
+ *
+ *  Without a choice, the least downtime is that of `any`, and the most is that of `all`.
+ *  @param services  by the flags that choose one
+ */
+inline incident_list combined(std::map<std::string, incident_list> services, service_choice needed)
+{
+    if (services.size() == 1)
+        return std::move(services.begin()->second);
+    incident_list whole;
+    // At these times, at least one service is in that state.
+    std::vector<time_span> down, unclear, planned, gaps, up, not_down, watched, rows;
     auto const append = [](auto& to, auto const& more) {
         to.insert(to.end(), more.begin(), more.end());
     };
-    for (auto const& [flags, list, obstacle] : services) {
-        auto const outages = spans_of(list), windows = spans_of(list, true);
+    std::pair<std::chrono::milliseconds, std::string> worst;
+    for (auto const& [flags, list] : services) {
+        auto const outages = spans_of(list), doubts = spans_of(list, {.unclear = true});
+        auto const extent = extent_of(list.watched.value());
         append(down, outages);
-        append(planned, windows);
-        append(up, without(without(list.watched.value(), outages), windows));
+        append(unclear, doubts);
+        append(planned, spans_of(list, {.planned = true}));
+        append(gaps, without(extent, *list.watched));
+        append(up, without(*list.watched, joined(outages, doubts)));
+        append(not_down, without(extent, outages));
         append(watched, *list.watched);
-        whole.list.samples += list.samples;
-        whole.list.interval = std::max(whole.list.interval, list.interval);
-        whole.obstacle = whole.obstacle.empty() ? obstacle : whole.obstacle;
+        append(rows, list.extents);
+        append(whole.extents, extent);
+        whole.samples += list.samples;
+        whole.interval = std::max(whole.interval, list.interval);
+        whole.questions = whole.questions.empty() ? list.questions : whole.questions;
+        worst = std::max(worst, {covered_by(outages), flags});
     }
-    down = needed == service_choice::any ? without(merged(down), merged(up)) : merged(down);
-    for (auto const& [from, until] : down)
-        whole.list.incidents.push_back({0, from, until});
-    for (auto const& [from, until] : without(merged(planned), down))
-        whole.list.incidents.push_back({0, from, until, true});
-    whole.list.watched = merged(watched);
+    for (auto* spans : {&down, &unclear, &planned, &gaps, &up, &not_down, &watched, &rows})
+        *spans = merged(std::move(*spans));
+    auto const all_down = without(down, not_down);
+    auto const unknown = without(extent_of(rows), watched); // No service has a result.
+    if (needed == service_choice::any) {
+        whole.extents = extent_of(rows);
+        whole.gaps = joined(without(gaps, up), unknown);
+        add_incidents(whole, without(unclear, joined(up, whole.gaps)), {.unclear = true});
+        add_incidents(whole, planned, {.planned = true});
+    } else {
+        whole.gaps = joined(gaps, unknown);
+        unclear = joined(unclear, down);
+        add_incidents(whole, unclear, {.unclear = true});
+        // One service's maintenance hides no outage of another.
+        add_incidents(whole, without(planned, joined(unclear, gaps)), {.planned = true});
+    }
+    add_incidents(whole, needed == service_choice::all ? down : all_down);
+    if (needed != service_choice::all && needed != service_choice::any && down != all_down)
+        whole.questions.push_back("the file has " + std::to_string(services.size()) +
+                                  " services: say --services all or --services any, or choose "
+                                  "one, as with" +
+                                  worst.second);
+    whole.watched = std::move(watched);
     return whole;
-}
-
-/// Each service, and the two ways to combine them. Services that never differ are one.
-inline std::vector<reading> readings_of(std::vector<reading> services, service_choice choice)
-{
-    if (services.size() == 1)
-        return services;
-    if (choice == service_choice::any || choice == service_choice::all)
-        return {combined(services, choice)};
-    auto any = combined(services, service_choice::any);
-    auto all = combined(services, service_choice::all);
-    auto const is_blind = [](reading const& r) {
-        return !r.obstacle.empty() && r.list.watched->empty();
-    };
-    if (spans_of(any.list) == spans_of(all.list) && std::ranges::none_of(services, is_blind)) {
-        all.obstacle = services.front().obstacle; // Unknown words of the others only confirm it.
-        return {std::move(all)};
-    }
-    services.push_back(std::move(any));
-    services.push_back(std::move(all));
-    return services;
 }
 
 } // namespace detail

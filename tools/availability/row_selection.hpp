@@ -69,13 +69,9 @@ inline std::string word_of(std::string_view cell)
         text.erase(0, subject.size());
     return text;
 }
-inline bool has(word_list words, std::string_view word)
-{
-    return std::ranges::find(words, word) != words.end();
-}
 inline bool is_one_of(std::string_view cell, word_list words)
 {
-    return has(words, word_of(cell));
+    return std::ranges::contains(words, word_of(cell));
 }
 
 inline word_list const up_words = {"up",          "uptime",    "ok",     "online",
@@ -130,7 +126,16 @@ inline bool is_clear(std::string_view cell)
     return is_one_of(cell, {"0", "false"});
 }
 
-enum class row_kind { down, maintenance, not_down, filtered };
+/// Returns " --only 'site=shop'", for a shell.
+inline std::string flag(std::string_view option, std::string_view name, std::string_view value)
+{
+    auto text = " " + std::string(option) + " '";
+    for (char const c : std::string(name) + "=" + std::string(value))
+        text += c == '\'' ? std::string("'\\''") : std::string(1, c);
+    return text + "'";
+}
+
+enum class row_kind { down, unclear, maintenance, not_down, filtered };
 
 class row_selection {
 public:
@@ -144,6 +149,10 @@ public:
         for (auto const& row : table.rows)
             see(row);
         find_status();
+        doubted_ = status_columns();
+        if (std::ranges::any_of(doubted_, [this](auto c) { return has_filter(action::only, c); }))
+            doubted_.clear();
+        std::erase_if(doubted_, [this](auto c) { return c != status_ && is_all_downtime(c); });
     }
 
     /// For require_matches(), with a row that the table does not keep.
@@ -152,13 +161,17 @@ public:
         if (!unmatched_.empty())
             std::erase_if(unmatched_, [&](filter const& f) { return f(row); });
     }
+    [[nodiscard]] bool has_unmatched_only(std::size_t c) const
+    {
+        return std::ranges::contains(unmatched_, c, &filter::column);
+    }
     /** Refuses an --only that matches no row, because a misspelled value would meet every objective.
-     *  @param is_all_up  says of a column that no other value in it can be the failure that was meant
+     *  @param is_safe  says of a column that no failure in it can pass for uptime
      */
-    void require_matches(auto const& is_all_up) const
+    void require_matches(auto const& is_safe) const
     {
         for (auto const& f : unmatched_)
-            if (!table_.rows.empty() && !is_all_up(f.column))
+            if (!table_.rows.empty() && !is_safe(f.column))
                 throw std::invalid_argument("--only finds no row with " + in_quotes(f.pattern) +
                                             " in the column " + in_quotes(title(f.column)) +
                                             ", which has values such as " +
@@ -178,10 +191,10 @@ public:
         return windows;
     }
 
-    /// @throws text_error if the row's status may or may not mean downtime
+    /// @throws text_error if a row among windows may be none
     [[nodiscard]] row_kind kind_of(table_row const& row) const
     {
-        if (any_filter([&](filter const& f) { return rejects(f, row); }))
+        if (is_filtered_by_other_than({}, row))
             return row_kind::filtered;
         if (of_windows_) {
             require_window(row);
@@ -189,21 +202,23 @@ public:
         }
         if (matches(action::maintenance, row))
             return row_kind::maintenance;
-        if (status_ == incident_columns::none || has_filter(action::only, status_))
-            return row_kind::down;
         auto const cell = row.cell(status_);
-        if (is_log_ && (says_up(cell) || says_unwatched(cell)))
+        if (is_log_ && !has_filter(action::only, status_) &&
+            (says_up(cell) || says_unwatched(cell)))
             return row_kind::not_down;
-        if (is_log_ ? says_down(cell) : !says_up(cell))
-            return row_kind::down;
-        throw unclear_status(row, status_);
+        return std::ranges::any_of(doubted_, [&](auto c) { return is_unclear(c, row); })
+                   ? row_kind::unclear
+                   : row_kind::down;
     }
-
-    [[nodiscard]] text_error unclear_status(table_row const& row, std::size_t c) const
+    /// Whether the cell may or may not mean downtime. @pre The row is not known to be up.
+    [[nodiscard]] bool is_unclear(std::size_t c, table_row const& row) const
     {
-        return {row.line, in_quotes(row.cell(c)) + " in the column " + in_quotes(title(c)) +
-                              " may or may not be downtime; name each value that is with --only '" +
-                              title(c) + "=VALUE', or each that is not with --except"};
+        auto const cell = row.cell(c);
+        if (!std::ranges::contains(doubted_, c))
+            return false;
+        if (c == status_)
+            return is_log_ ? !says_down(cell) : says_up(cell);
+        return !cell.empty() && !says_down(cell) && !says_ticket(cell);
     }
 
     /// The column whose words kind_of() understands, or else those with the title of a status.
@@ -253,8 +268,6 @@ public:
     {
         return (c == status_ && !of_windows_) || has_filter(c);
     }
-    /// Precondition: a row is row_kind::not_down.
-    [[nodiscard]] std::string const& status_title() const { return title(status_); }
 
 private:
     using action = row_filter::action;
@@ -334,8 +347,9 @@ private:
             std::set<std::string> words; // One pass over a long table finds the few that matter.
             for (std::size_t r = 0; r != table_.rows.size() && may_be_status(c); ++r)
                 if (auto word = word_of(table_.rows[r].cell(c));
-                    detail::has(up_words, word) || detail::has(down_words, word) ||
-                    detail::has(monitor_words, word) || word == "1" || word == "true")
+                    std::ranges::contains(up_words, word) ||
+                    std::ranges::contains(down_words, word) ||
+                    std::ranges::contains(monitor_words, word) || word == "1" || word == "true")
                     words.insert(std::move(word));
             if (words.empty())
                 continue;
@@ -364,7 +378,20 @@ private:
         }
     }
 
-    /// Monitors disagree on whether 1 is up or down, so kind_of() asks the user.
+    /// After --except, the remaining values are the user's choice, unless they are opposites. Rows
+    /// that all say the same are incidents, unless they may say "up".
+    [[nodiscard]] bool is_all_downtime(std::size_t c) const
+    {
+        std::set<std::string> values;
+        for (auto const& row : table_.rows)
+            if (!is_filtered_by_other_than({}, row) && !matches(action::maintenance, row))
+                values.insert(lower(row.cell(c)));
+        auto const flags =
+            std::ranges::any_of(values, is_set) + std::ranges::any_of(values, is_clear);
+        return has_filter(action::except, c) ? flags != 2 : values.size() == 1 && flags == 0;
+    }
+
+    /// Monitors disagree on whether 1 is up or down, so both are unclear.
     [[nodiscard]] bool has_only_flags(std::size_t c) const
     {
         return may_have_codes(table_.columns.titles[c]) && table_.has_cell(c, is_set) &&
@@ -376,7 +403,8 @@ private:
     incident_table const& table_;
     std::vector<filter> filters_, unmatched_;
     std::size_t status_ = incident_columns::none;
-    bool is_log_ = false; ///< The table lists the times of being up too.
+    std::vector<std::size_t> doubted_; ///< status columns whose unknown words nobody has explained
+    bool is_log_ = false;              ///< The table lists the times of being up too.
     bool of_windows_ = false;
 };
 

@@ -4,32 +4,37 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_SAMPLES_HPP
 #define PERDURE_TOOLS_AVAILABILITY_SAMPLES_HPP
 
-#include "failure_rhythm.hpp"
-#include "incidents.hpp"
+#include "readings.hpp"
 #include "time_spans.hpp"
 
 #include <algorithm>
+#include <bitset>
 #include <chrono>
 #include <cmath>
 #include <cstddef>
+#include <deque>
 #include <map>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace tool::detail {
 
 struct sample {
     time_point at;
-    std::optional<double> down{}; ///< The share of its time. Nothing if the check has no result.
+    std::optional<double> down{};   ///< The least share of its time. Nothing without a result.
+    double most = down.value_or(0); ///< the largest share that may be down
     std::size_t line = 0;
     bool planned = false;
+    std::size_t losses = 0; ///< the places before it in the file where rows were lost
 };
 
 /// A check stands for the time after it. A query such as avg_over_time() looks back.
 enum class sample_side { after, before };
 
-/** Turns the samples of one service into incidents and watched times, and keeps only the changes.
+/** Turns the samples of one service into incidents, watched times and gaps. It keeps only the changes.
  *
  *  How long a sample counts depends on the distances between all of them. So measure() takes each
  *  sample first, and after start(), add() takes each again. They come by rising or by falling time.
@@ -40,24 +45,17 @@ public:
 
     void measure(sample const& s)
     {
-        if (last_ && last_->at == s.at) {
-            if (last_->down != s.down && obstacle.empty())
-                obstacle = "the lines " + std::to_string(last_->line) + " and " +
-                           std::to_string(s.line) +
-                           " have different results for one time; if they are of two services, "
-                           "name each in a column, and choose with --only";
+        if (last_ && last_->at == s.at)
             return;
-        }
         if (last_) {
-            auto const gap = std::chrono::abs(s.at - last_->at);
-            ++gaps_[gap];
-            if (both_failed(s))
-                ++failure_gaps_[gap];
+            auto const distance = std::chrono::abs(s.at - last_->at);
+            ++distances_[distance];
+            if (s.down == 1. && last_->down == 1.)
+                ++failure_distances_[distance];
             repeats = repeats || s.down == last_->down;
             falls_ = s.at < last_->at;
         }
-        if (s.down == 1.)
-            rhythm.add(s.at, list_.samples);
+        find_turns(s);
         last_ = s;
         ++list_.samples;
     }
@@ -67,131 +65,164 @@ public:
     /// The median distance. Nothing if the samples may be changes instead of checks.
     [[nodiscard]] std::optional<length> pace() const
     {
-        auto const median = median_of(gaps_);
-        std::size_t usual = 0;
-        for (auto const& [gap, count] : gaps_)
-            usual += 2 * gap >= median && 2 * gap <= 3 * median ? count : 0;
-        return repeats && 2 * usual >= samples() ? std::optional(median) : std::nullopt;
+        auto const median = median_of(distances_);
+        return repeats && 2 * count(distances_, median, 0.5, 1.5) >= samples()
+                   ? std::optional(median)
+                   : std::nullopt;
     }
-
     /// Whether the pace is no chance, as it often is among a few incidents.
     [[nodiscard]] bool is_steady() const { return samples() >= 100 && pace(); }
-
+    /// Whether nearly all samples keep the pace, as those of one service do.
+    [[nodiscard]] bool is_even() const
+    {
+        return 10 * count(distances_, median_of(distances_), 0.5, 1.5) >= 9 * samples();
+    }
     /// Whether most samples are failures at a monitor's pace, as in a log without its good checks.
     [[nodiscard]] bool fails_steadily() const
     {
-        return 2 * rhythm.steady >= std::max<std::size_t>(samples(), 1);
+        auto const usual = median_of(failure_distances_);
+        return usual <= round_max && 2 * count(failure_distances_, usual, 0.87, 1.13) >=
+                                         std::max<std::size_t>(samples(), 4);
     }
 
-    /// The longest unwatched gap through which a sample may as well have held, or 0. The second is
-    /// the interval. @pre add() has taken all samples
-    [[nodiscard]] std::pair<length, length> doubtful_gap() const
+    /// @param services  decides between different results for one time
+    /// @throws std::invalid_argument without an interval
+    void start(std::optional<length> interval, sample_side side, service_choice services)
     {
-        return {doubtful_gap_, list_.interval};
-    }
-
-    void start(std::optional<length> interval, sample_side side)
-    {
-        if (!interval && obstacle.empty())
-            obstacle = "the samples show no regular interval; name it, as with --interval 5min. If "
-                       "each row is a change that holds until the next one, name the longest such "
-                       "time, as with --interval 365d";
-        list_.interval = interval.value_or(length());
-        failure_pace_ = std::max(list_.interval, median_of(failure_gaps_, 2));
+        if (!interval)
+            throw std::invalid_argument(
+                "the samples show no regular interval; name it, as with --interval 5min. If each "
+                "row is a change that holds until the next one, name the longest such time, as "
+                "with --interval 365d");
+        list_.interval = *interval;
+        // Jitter makes as many distances short as long, but a missed check makes none short.
+        auto const early = count(distances_, *interval, 0, 0.49);
+        bool const jitters = early >= 10 && 2 * early >= count(distances_, *interval, 1.51, 2);
+        reach_max_ = jitters ? 2 * *interval - length(1) : 3 * *interval / 2;
+        // Failed checks may have their own pace, because they wait for a timeout.
+        auto const slower = median_of(failure_distances_);
+        failure_reach_max_ = count(failure_distances_, slower, 0.8, 1.25) >= 5
+                                 ? std::max(reach_max_, 5 * slower / 4)
+                                 : reach_max_;
         looks_back_ = side == sample_side::before;
+        services_ = services;
         list_.watched.emplace();
         last_.reset();
     }
 
     void add(sample const& s)
     {
-        if (!obstacle.empty() || (last_ && last_->at == s.at))
-            return;
+        if (last_ && last_->at == s.at)
+            return join(*last_, s);
         if (last_)
-            cover(looks_back_ == falls_ ? *last_ : s, step_to(s));
-        else if (looks_back_ != falls_)
-            cover(s, list_.interval);
-        last_ = s;
+            cover(*last_, looks_back_ == falls_ ? s : previous_);
+        previous_ = std::exchange(last_, s);
     }
 
     incident_list finish()
     {
-        if (last_ && looks_back_ == falls_)
-            cover(*last_, list_.interval);
+        if (last_)
+            cover(*last_, looks_back_ == falls_ ? std::nullopt : previous_);
         list_.watched = merged(std::move(*list_.watched));
+        list_.gaps = without(list_.extents, *list_.watched);
+        add_incidents(list_, unclear_, {.unclear = true});
         return std::move(list_);
     }
 
-    std::string obstacle; ///< why the samples give no result
     bool repeats = false; ///< Two samples in a row have the same result.
-    failure_rhythm rhythm;
+    std::vector<time_span>
+        turns; ///< Failed and good checks take turns, as those of several services.
 
 private:
     using histogram = std::map<length, std::size_t>;
+    static constexpr std::chrono::minutes round_max{16}; ///< A longer one is rather a nightly job.
+    static constexpr std::size_t recent_max = 256;
 
-    /// 0 if there are fewer distances than `least`.
-    static length median_of(histogram const& gaps, std::size_t least = 1)
+    /// The distances that lie between two multiples of `usual`.
+    static std::size_t count(histogram const& distances, length usual, double from, double to)
+    {
+        std::size_t sum = 0;
+        for (auto const& [distance, times] : distances)
+            sum += distance >= from * usual && distance <= to * usual ? times : 0;
+        return sum;
+    }
+    static length median_of(histogram const& distances)
     {
         std::size_t all = 0, shorter = 0;
-        for (auto const& entry : gaps)
+        for (auto const& entry : distances)
             all += entry.second;
-        for (auto const& [gap, count] : gaps)
-            if (shorter += count; 2 * shorter >= all && all >= least)
-                return gap;
+        for (auto const& [distance, times] : distances)
+            if (shorter += times; 2 * shorter >= all)
+                return distance;
         return {};
     }
 
-    [[nodiscard]] bool both_failed(sample const& s) const
+    /// The results of the last rows repeat in five steady rounds, as chance does not make them.
+    void find_turns(sample const& s)
     {
-        return s.down == 1. && last_->down == 1.;
+        failed_ = (failed_ << 1).set(0, s.down == 1.);
+        if (failed_.none())
+            return times_.clear();
+        times_.push_front(s.at);
+        times_.resize(std::min(times_.size(), recent_max));
+        for (std::size_t rows = 2; 4 * rows < times_.size() && failed_[0] && !failed_[1]; ++rows) {
+            auto const round = std::chrono::abs(s.at - times_[rows]);
+            auto const [first, last] = std::minmax(s.at, times_[4 * rows]);
+            if (((failed_ ^ failed_ >> rows) << (recent_max - 3 * rows - 1)).none() &&
+                2 * std::chrono::abs(last - first - 4 * round) <= round &&
+                (round <= round_max || rows <= 5))
+                return extend(turns, {first, last + round});
+        }
     }
 
-    /// A sample reaches to its neighbour, unless a check is missing between them. Failed checks
-    /// have their own pace, because they wait for timeouts or back off.
-    length reach_of(length gap, bool failed, bool both)
+    /// Different results for one time are those of several services.
+    void join(sample& kept, sample const& s)
     {
-        auto const before = std::exchange(last_failure_gap_, both ? gap : length());
-        if (both && gap <= std::max(10 * failure_pace_, 2 * before))
-            return gap;
-        auto const usual = failed ? failure_pace_ : list_.interval;
-        return 2 * gap <= 3 * usual ? gap : list_.interval;
+        if (!kept.down || !s.down) {
+            kept = kept.down ? kept : s;
+            return;
+        }
+        if (kept.down != s.down && list_.questions.empty())
+            list_.questions.push_back("the lines " + std::to_string(kept.line) + " and " +
+                                      std::to_string(s.line) +
+                                      " have different results for one time: say --services all "
+                                      "or --services any, or choose with --only");
+        bool const all = services_ == service_choice::all, any = services_ == service_choice::any;
+        kept.down = all ? std::max(*kept.down, *s.down) : std::min(*kept.down, *s.down);
+        kept.most = any ? std::min(kept.most, s.most) : std::max(kept.most, s.most);
+        kept.planned = kept.planned && s.planned;
     }
 
-    /// Returns how much of the gap to `s` is watched, and notes if the rest may be watched too.
-    length step_to(sample const& s)
+    /// A sample reaches to its neighbour, unless a check is missing between them.
+    [[nodiscard]] length reach_of(sample const& s, std::optional<sample> const& neighbour) const
     {
-        auto const gap = std::chrono::abs(s.at - last_->at);
-        bool const failed = (looks_back_ == falls_ ? last_->down : s.down) == 1.;
-        auto const reach = reach_of(gap, failed, both_failed(s));
-        auto const open = reach < gap ? gap : length();
-        // A probe that hangs leaves the same gap as a monitor that stops. Between two failures, the
-        // gaps between other failures decide, if there are any.
-        if (reach < gap &&
-            (both_failed(s) ? median_of(failure_gaps_, 2) == length() : failed && !looks_back_))
-            doubtful_gap_ = std::max(doubtful_gap_, gap);
-        if (8 * std::chrono::abs(gap - last_gap_) <= gap) // The pace may have changed.
-            doubtful_gap_ = std::max({doubtful_gap_, open, last_open_gap_});
-        last_gap_ = gap;
-        last_open_gap_ = open;
-        return reach;
+        if (!neighbour)
+            return list_.interval;
+        auto const distance = std::chrono::abs(s.at - neighbour->at);
+        if (s.losses != neighbour->losses) // A change may be lost, however long a row may hold.
+            return std::min({distance, list_.interval, pace().value_or(length())});
+        return distance <= (s.down == 1. ? failure_reach_max_ : reach_max_) ? distance
+                                                                            : list_.interval;
     }
 
-    void cover(sample const& s, length reach)
+    void cover(sample const& s, std::optional<sample> const& neighbour)
     {
+        auto const reach = reach_of(s, neighbour);
         auto const from = looks_back_ ? s.at - reach : s.at, until = from + reach;
+        auto const part = [reach](double share) {
+            return length(std::llround(share * static_cast<double>(reach.count())));
+        };
+        extend(list_.extents, {from, until}, true);
         if (!s.down)
             return;
-        auto& watched = *list_.watched;
-        if (watched.empty() || (watched.back().second != from && watched.back().first != until))
-            watched.emplace_back(from, until);
-        auto& joined = watched.back();
-        joined = {std::min(joined.first, from), std::max(joined.second, until)};
+        extend(*list_.watched, {from, until});
+        if (s.most > *s.down && !s.planned)
+            extend(unclear_, {until - part(s.most), until});
         if (*s.down == 0 && !s.planned)
             return;
         // A mean does not show when in its step the service was down. The outage of the previous
         // step continues, and a new one is put at the end, where the next step can continue it.
-        length const down(
-            std::llround((s.planned ? 1 : *s.down) * static_cast<double>(reach.count())));
+        auto const down = part(s.planned ? 1 : *s.down);
         auto& all = list_.incidents;
         bool const is_alike = !all.empty() && all.back().planned == s.planned;
         if (is_alike && all.back().end == from)
@@ -202,10 +233,24 @@ private:
             all.push_back({s.line, until - down, until, s.planned});
     }
 
-    histogram gaps_, failure_gaps_;
-    length failure_pace_{}, last_failure_gap_{}, last_gap_{}, last_open_gap_{}, doubtful_gap_{};
+    /// Adds a span, and joins it to the last one if they touch.
+    static void extend(std::vector<time_span>& spans, time_span const& s, bool over_gaps = false)
+    {
+        if (spans.empty() ||
+            (!over_gaps && (spans.back().second < s.first || spans.back().first > s.second)))
+            spans.push_back(s);
+        spans.back() = {std::min(spans.back().first, s.first),
+                        std::max(spans.back().second, s.second)};
+    }
+
+    histogram distances_, failure_distances_;
+    length reach_max_{}, failure_reach_max_{};
     bool falls_ = false, looks_back_ = false;
-    std::optional<sample> last_;
+    service_choice services_{};
+    std::optional<sample> last_, previous_;
+    std::bitset<recent_max> failed_; ///< of the last samples, the latest first
+    std::deque<time_point> times_;   ///< of these, since a failure
+    std::vector<time_span> unclear_;
     incident_list list_;
 };
 

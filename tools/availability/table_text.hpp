@@ -24,6 +24,7 @@ struct table_row {
     std::size_t line = 0;
     std::vector<std::string_view> cells{};                    ///< The last one is not empty.
     std::vector<std::shared_ptr<std::string const>> edited{}; ///< cells that differ from the text
+    bool is_lost = false; ///< It has zero bytes, which a power cut leaves in place of rows.
 
     [[nodiscard]] std::string_view cell(std::size_t column) const
     {
@@ -61,11 +62,12 @@ struct row_splitter {
         row.cells.clear();
         row.edited.clear();
         auto const first_line = text.substr(0, text.find('\n'));
-        bool const has_quotes = first_line.find('"') != std::string_view::npos;
+        row.is_lost = first_line.contains('\0');
+        bool const has_quotes = first_line.contains('"');
         std::size_t at = 0;
         do {
             auto const begin = at;
-            if (!has_quotes) // The library's search is faster than the loop below.
+            if (!has_quotes || row.is_lost) // This is faster, and ignores a quote that was cut.
                 at = std::min(first_line.find(separator, at), first_line.size());
             while (at < text.size() && text[at] != separator && text[at] != '\n' && text[at] != '"')
                 ++at;

@@ -59,6 +59,19 @@ inline std::vector<time_span> without(std::vector<time_span> const& spans,
     return out;
 }
 
+inline std::vector<time_span> joined(std::vector<time_span> spans,
+                                     std::vector<time_span> const& more)
+{
+    spans.insert(spans.end(), more.begin(), more.end());
+    return merged(std::move(spans));
+}
+
+/// From the first span's start to the last one's end; none if there is none. @param spans  merged
+inline std::vector<time_span> extent_of(std::vector<time_span> const& spans)
+{
+    return spans.empty() ? spans : std::vector{time_span(spans.front().first, spans.back().second)};
+}
+
 } // namespace tool::detail
 
 #endif

@@ -82,12 +82,8 @@ public:
 private:
     std::string_view take(bool (*good)(char))
     {
-        std::size_t n = 0;
-        while (n < rest_.size() && good(rest_[n])) {
-            ++n;
-        }
-        auto const taken = rest_.substr(0, n);
-        rest_.remove_prefix(n);
+        std::string_view const taken(rest_.begin(), std::ranges::find_if_not(rest_, good));
+        rest_.remove_prefix(taken.size());
         return taken;
     }
     std::string_view rest_;
@@ -381,7 +377,7 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
 {
     using namespace detail;
     auto const refuse = [&](std::string const& why) {
-        throw text_error(line, "the duration '" + std::string(text.substr(0, 40)) + "' " + why);
+        throw text_error(line, "the duration " + in_quotes(text) + " " + why);
     };
     double seconds = 0;
     if (text.find(':') != std::string_view::npos) {

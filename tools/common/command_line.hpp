@@ -22,6 +22,7 @@ struct wrong_usage : std::invalid_argument {
 };
 
 /// The words of a command line. All tools take both `--x y` and `--x=y`, and no abbreviations.
+/// Only the second form takes a value that begins with `--`.
 struct command_line {
     /// @throws wrong_usage if an option is unknown, or its value is missing or needless
     command_line(std::vector<std::string> const& words, std::vector<std::string> const& switches,
@@ -39,9 +40,11 @@ struct command_line {
         auto const parsed = po::command_line_parser(words).options(known).style(style).run();
         for (auto const& o : parsed.options) {
             auto const value = o.value.empty() ? "" : o.value.front();
+            // A script's variable may be unset, so that the value is empty, or the next option.
+            bool const is_option = o.original_tokens.size() > 1 && value.starts_with("--");
             if (o.string_key.empty())
                 operands.push_back(value);
-            else if (value.empty() && !o.value.empty()) // A script's variable may be unset.
+            else if (is_option || (value.empty() && !o.value.empty()))
                 throw wrong_usage("--" + o.string_key + " needs a value");
             else
                 options.emplace_back("--" + o.string_key, value);

@@ -62,14 +62,17 @@ inline std::string plain(std::string_view text)
     return replace_controls(perdure::detail::valid_text(text), [](unsigned) { return "?"; });
 }
 
+/// The character as JSON escapes it.
+inline std::string escape_of(unsigned c)
+{
+    using perdure::detail::hex_digits_of;
+    return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) + hex_digits_of(static_cast<char>(c));
+}
+
 /// One line of JSON, which is safe for a terminal too.
 inline std::string json_line(json::value const& value)
 {
-    using namespace perdure::detail;
-    return replace_controls(valid_text(json::serialize(value)), [](unsigned c) {
-        return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) +
-               hex_digits_of(static_cast<char>(c));
-    });
+    return replace_controls(perdure::detail::valid_text(json::serialize(value)), escape_of);
 }
 
 } // namespace tool::detail

@@ -84,14 +84,17 @@ public:
         throw std::invalid_argument(place_of(element) + ", " + where + ": " + why);
     }
 
-    /// The value of an attribute that must be there and not be empty.
+    /// The value of an attribute that must be there and not be empty. XML Schema allows blanks
+    /// around numbers, truth values and names.
     [[nodiscard]] std::string_view required(pugi::xml_node element, char const* attribute) const
     {
+        constexpr char const* blanks = " \t\r\n";
         std::string_view const value = element.attribute(attribute).value();
-        if (value.empty()) {
+        auto const first = value.find_first_not_of(blanks);
+        if (first == std::string_view::npos) {
             refuse(element, "the attribute '" + std::string(attribute) + "' is missing or empty");
         }
-        return value;
+        return value.substr(first, value.find_last_not_of(blanks) + 1 - first);
     }
 
     /// What `reference` means within `from`; null if there is nothing of that kind.

@@ -314,7 +314,7 @@ private:
     /// The plain name where it is unambiguous, else the path.
     [[nodiscard]] std::string display_name(open_psa_definition const& d) const
     {
-        std::string const name = d.element.attribute("name").value();
+        std::string const name(document_.required(d.element, "name"));
         open_psa_definition const global{};
         return document_.find(d.kind, global, name) == &d ? name : d.path;
     }
