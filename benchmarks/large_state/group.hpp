@@ -111,7 +111,7 @@ private:
 
     boost::asio::io_context io_;
     std::vector<perdure::member_address> members_ = free_addresses();
-    perdure::replicated_client<shared_table, fill> client_{
+    perdure::replicated_client<State, fill> client_{
         io_, {.members = members_, .patience = std::chrono::minutes(1)}};
 };
 

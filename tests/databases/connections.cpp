@@ -5,6 +5,7 @@
 
 #include "driven.hpp"
 #include <perdure/bytes/codec.hpp>
+#include <perdure/durable/detail/database/command_effects.hpp>
 #include <perdure/durable/sqlite.hpp>
 
 #include <cstddef>
@@ -266,6 +267,19 @@ TEST_CASE("SQLite: records of perdure 0.6 keep their plans, until the first newe
     CHECK(!s.stamp.has_rules_of_0_8());
     s.stamp.ask_for_rules_of_0_8();
     CHECK(perdure::as_text(s.stamp.seed) == std::string(8, '\0') + "\xff\xff\xff\xffPLAN");
+    CHECK(!s.stamp.has_rules_of_0_9());
+
+    // The third mark shares its bits with the effects.
+    for (bool const is_marked : {false, true}) {
+        perdure::detail::unlogged_effects unlogged;
+        unlogged.on_applied(1, perdure::detail::command_effect::no_rows, {});
+        s.stamp.show_earlier_effects(unlogged.take(1, is_marked).value().encode());
+        CHECK(s.stamp.has_rules_of_0_9() == is_marked);
+        std::vector<perdure::position> shown;
+        perdure::detail::logged_effects::decode(s.stamp.earlier_effects(), 2)
+            .for_each([&](perdure::position at, auto) { shown.push_back(at); });
+        CHECK(shown == std::vector<perdure::position>{1});
+    }
 }
 
 TEST_CASE("SQLite: statistics load in the middle of a batch, and only when they may have changed")

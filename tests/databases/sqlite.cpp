@@ -656,7 +656,9 @@ TEST_CASE("SQLite: a caught error after a write fails the command, unless it is 
     s.run(
         "INSERT INTO t VALUES (9, 0); CREATE VIRTUAL TABLE w USING fts4 (v);"
         "CREATE TABLE u (v UNIQUE); INSERT INTO u VALUES (0); CREATE TRIGGER g BEFORE INSERT ON u "
-        "BEGIN INSERT INTO t VALUES (8, 0); END; INSERT INTO w (rowid, v) VALUES (1, 'a')");
+        "BEGIN INSERT INTO t VALUES (8, 0); END; INSERT INTO w (rowid, v) VALUES (1, 'a');"
+        "CREATE TABLE kept (id REFERENCES t); INSERT INTO kept VALUES (9);"
+        "INSERT INTO child VALUES (9)");
     s.base.commit();
     s.base.begin();
     // Returns the rows that stay, or "failed".
@@ -687,6 +689,23 @@ TEST_CASE("SQLite: a caught error after a write fails the command, unless it is 
     };
     CHECK(careless({"1", "9"}) == "1,9"); // An old record.
     s.stamp->ask_for_rules_of_0_8();
+    // SQLite's log omits this error.
+    std::string const orphans = "DELETE FROM t WHERE id = 9";
+    CHECK(careless({"1", orphans}) == (is_raw ? "1,9" : "failed"));
+    if (GENERATE(false, true)) {
+        s.stamp->ask_for_rules_of_0_9();
+        CHECK(careless({"1", orphans}) == "failed");
+        CHECK(careless({"1", orphans, "2"}) == "failed");
+        CHECK(careless({"1", orphans + " RETURNING id"}) == "failed");
+        CHECK(careless({"1", "UPDATE t SET id = 7 WHERE id = 9"}) == "failed");
+        CHECK(careless({"1", "INSERT INTO kept VALUES (1), (5)"}) == "failed");
+        CHECK(careless({"DELETE FROM t WHERE id = 5", "BEGIN", "1", orphans, "COMMIT"}) ==
+              "failed");
+        CHECK(careless({orphans, orphans, "9", "1"}) == "1,9"); // Its cascade is no write.
+        CHECK(careless({"1", orphans, "keep", "2"}) == "1,2,9");
+        CHECK(careless({"1", "SAVEPOINT a", "2", orphans, "ROLLBACK TO a", "RELEASE a"}) == "1,9");
+        CHECK(careless({"1", "2", "DELETE FROM t WHERE id = 2"}) == "1,9");
+    }
     CHECK(careless({"1", "9"}) == "failed");
     CHECK(careless({"1", "mistake", "2"}) == "failed");
     CHECK(careless({"1", "SELECT abs(-9223372036854775807 - 1)"}) == "failed");

@@ -74,7 +74,7 @@ OWN = [
           "if (BUG && o.members.size() > 1) c.command_bytes_max = (std::min)(c.command_bytes_max, message - 171); SAME"),
          ("proposers * of_each, catching_up}", "proposers * of_each, BUG ? 0 : catching_up}")], stops=True),
     Bug("members-that-differ", "operations", "Members do not compare their results.",
-        [("auto const theirs = group_message::decode_results(bytes);", "if (BUG) return; SAME")]),
+        [("auto theirs = group_message::decode_results(bytes);", "if (BUG) return; SAME")]),
     Bug("rolling-upgrade", "upgrades", "An upgraded member writes commands that the others cannot read.",
         [("return core_.settings().versions();", "if (BUG) return nullptr; SAME")], stops=True),
     Bug("lock-beside-key", "locks", "A key that begins with the name of a lock counts as its holder.",

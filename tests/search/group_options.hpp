@@ -98,6 +98,7 @@ inline void draw(run const& r, cluster& c, perdure::replicated_client_options& o
     // Not drawn: members, group, state, connections, identity, because they must match the group.
     r.draw("client.patience", o.patience, {500ms, 2s}, 3);
     r.draw("client.ask_another_after", o.ask_another_after, {5ms, 2s});
+    // Not drawn: type, because clients and members have one class.
     // Not drawn: prefers_followers, because failovers already send queries to all members.
     r.draw("client.hedges", o.hedges, {true});
     r.draw("client.under_way_max", o.under_way_max, {1, 4});

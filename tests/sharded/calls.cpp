@@ -16,6 +16,8 @@ namespace {
 
 using namespace sharded_tests;
 
+struct payroll : usage {};
+
 } // namespace
 
 TEST_CASE("sharded: any node and any client takes any call")
@@ -40,6 +42,21 @@ TEST_CASE("sharded: any node and any client takes any call")
                f[0].async_query(perdure::shard_key::of_shard(perdure::shard_key("t7").shard(8)),
                                 &usage::total, "t7"))
               .second == 6);
+}
+
+TEST_CASE("sharded: a client of another service is refused")
+{
+    fleet f;
+    f.found(3);
+    f.machines.add("other", [](world const&) {});
+    auto o = f.options_of(0);
+    bool const names_service = GENERATE(false, true);
+    o.storage.type = names_service ? "usage" : "";
+    perdure::basic_sharded<payroll, record, world> client(f.machines.world_of("other"), o);
+    REQUIRE(!f.error_of(client.async_open()));
+    CHECK(f.run<long>(client.async_execute("a", "a", 5)).first ==
+          (names_service ? error_code() : errc::wrong_type));
+    CHECK(f.sum(1) == (names_service ? 5 : 0));
 }
 
 TEST_CASE("sharded: each form of a call, with and without a handler")

@@ -4,6 +4,7 @@ endforeach()
 perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large ALONE)
 perdure_test(machines.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim large)
+perdure_test(repeated_steps.cpp PARTS workflow transaction simulation LABELS sim extended)
 perdure_test(temporaries.cpp PARTS workflow sharded transaction LABELS asio address)
 perdure_test(tokens.cpp PARTS workflow transaction detector LABELS asio large)
 

@@ -13,7 +13,7 @@ namespace perdure::detail {
 enum class protocol_level : std::uint8_t {
     v0_7, ///< No level is stated. Stored settings may have it.
     v0_8,
-    v0_9, ///< Members may claim skips, and their snapshots may keep the skipped commands.
+    v0_9,
     oldest_peer = v0_8, ///< A process with a lower level is refused.
     own = v0_9,
 };

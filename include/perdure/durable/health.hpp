@@ -62,6 +62,9 @@ enum class problem_kind : std::uint8_t {
     unsafe_founder,
     /// A log_consumer of the state's log makes no progress, so the log grows. The text names it.
     consumer_stuck,
+    /// A replay has given other results than the log shows, but a new `apply_version` or an unsaved
+    /// member may explain that. The problem ends with the next snapshot.
+    results_changed,
     /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
     map_unavailable,
     /// A group has skipped commands that threw while the process that took them was gone.
@@ -128,6 +131,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "unsafe_founder";
     case problem_kind::consumer_stuck:
         return "consumer_stuck";
+    case problem_kind::results_changed:
+        return "results_changed";
     case problem_kind::map_unavailable:
         return "map_unavailable";
     case problem_kind::skips_unconfirmed:

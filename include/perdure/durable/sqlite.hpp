@@ -99,7 +99,7 @@ public:
      *
      *  Otherwise such a command fails with that error, unless `apply` calls roll_back_command(), or
      *  rolls back to a `BEGIN` or `SAVEPOINT` from before the error. If you write through db(),
-     *  changes of the schema do not count as writes, and the triggers of a failed statement do.
+     *  changes of the schema do not count as writes, and the triggers of a failed statement may.
      *
      *  @throws boost::system::system_error  with `SQLITE_MISUSE` outside `apply`.
      */

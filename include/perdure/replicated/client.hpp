@@ -43,7 +43,9 @@ namespace perdure {
  *  must be true. See basic_commands for the functions that execute commands.
  *
  *  It follows members that move, and never switches to another group that gets one of their
- *  addresses. So construct a new client if the group was founded again.
+ *  addresses. So construct a new client if the group was founded again. It also avoids members whose
+ *  state has never had the class `State`: see replicated_client_options::type. If all listed members
+ *  are such, calls fail with wrong_type.
  *
  *  @par Commands       Concurrent commands take effect in any order. These errors mean no effect:
  *                      unavailable: no member with a majority answered in time; overloaded;

@@ -6,7 +6,20 @@
 
 #include <perdure/config.hpp>
 
+#include <boost/config.hpp>
+
 namespace perdure {
+
+namespace detail {
+
+/// Whether the program marks any member of this type. It is complete before main() begins.
+template <class T>
+struct BOOST_SYMBOL_VISIBLE unsaved_type {
+    static inline constinit bool is_marked = false;
+    static inline bool const note = (is_marked = true);
+};
+
+} // namespace detail
 
 /** Marks members that `serialize` leaves out on purpose: transient ones, such as caches and statistics.
  *
@@ -26,6 +39,7 @@ namespace perdure {
 template <class Archive, class... Members>
 void unsaved([[maybe_unused]] Archive& archive, [[maybe_unused]] Members const&... members)
 {
+    (..., static_cast<void>(&detail::unsaved_type<Members>::note));
     if constexpr (requires { note_unsaved(archive, archive); })
         (..., note_unsaved(archive, members));
 }

@@ -253,6 +253,7 @@ private:
         auto const a = std::make_shared<step_attempt>();
         a->info = {std::move(t.key), call.epoch, home_, a, {}, call.context};
         a->number = call.number;
+        a->later.emplace(a->info.key); // A lost worker may have had the task, with the same number.
         a->ended = [self = shared_from_this()](workflow_entry e) { self->ended(std::move(e)); };
         running_ = a;
         if (call.silence_max > 0)

@@ -5,11 +5,13 @@
 
 #include "data.hpp"
 #include "run.hpp"
+#include <perdure/config.hpp>
 #include <perdure/durable/durable.hpp>
 
 #include <boost/asio/redirect_error.hpp>
 
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <optional>
 #include <string>
@@ -33,6 +35,15 @@ struct tally {
 };
 struct other_class : tally {};
 
+/// The hash of such a result has changed after 0.8.0.
+struct receipt {
+    long sum = 0, unsaved = 0;
+    void serialize(auto& archive, unsigned) { archive& sum; }
+};
+struct till : tally {
+    receipt apply(long n) { return {sum += n, n}; }
+};
+
 constexpr long commands = 20;
 
 perdure::durable_options options(std::string const& directory)
@@ -40,9 +51,10 @@ perdure::durable_options options(std::string const& directory)
     return {.directory = directory, .log = {.segment_bytes = 8192}};
 }
 
+template <class State>
 asio::awaitable<void> add(asio::io_context& io, std::string directory, long before)
 {
-    perdure::durable<tally, long> state(io, options(directory));
+    perdure::durable<State, long> state(io, options(directory));
     co_await state.async_open();
     expect(state.state().sum == before * (before + 1) / 2, "a command is lost");
     for (auto n = before + 1; n <= before + commands; ++n)
@@ -62,14 +74,19 @@ asio::awaitable<void> refuse(asio::io_context& io, std::string directory, std::s
 
 void write(std::string const& directory)
 {
-    run([&](asio::io_context& io) { return add(io, directory, 0); });
+    run([&](asio::io_context& io) { return add<tally>(io, directory, 0); });
+    run([&](asio::io_context& io) { return add<till>(io, directory + "/receipts", 0); });
 }
 
 void read(std::string const& directory)
 {
     run([&](asio::io_context& io) { return refuse<other_class>(io, directory, "another class"); });
+#if PERDURE_VERSION_MINOR >= 9 // 0.8.0 skips the digests that state an apply_version.
     fee = 1;
     run([&](asio::io_context& io) { return refuse<tally>(io, directory, "a changed apply"); });
     fee = 0;
-    run([&](asio::io_context& io) { return add(io, directory, commands); });
+#endif
+    run([&](asio::io_context& io) { return add<tally>(io, directory, commands); });
+    if (std::filesystem::exists(directory + "/receipts")) // The stored data of 0.8.0 lacks it.
+        run([&](asio::io_context& io) { return add<till>(io, directory + "/receipts", commands); });
 }

@@ -345,6 +345,7 @@ TEST_CASE("client: a mistake has no effect, and its error says which", "[replica
 {
     served s(1);
     auto o = s.options();
+    o.type = "ledger";
     basic_replicated_client<stranger, std::string, simulation::world> other(s.outside(), o);
     CHECK(s.wait(other.async_execute("a text for a number")).first == errc::cannot_decode);
     CHECK(s.wait(other.async_query(&stranger::newer)).first == errc::unsupported_version);
@@ -374,6 +375,89 @@ TEST_CASE("client: a mistake has no effect, and its error says which", "[replica
     refusal([](options& w) { w.id = 2; }, "id is 2");
     refusal([](options& w) { w.patience = {}; }, "patience is 0");
     refusal([](options& w) { w.under_way_max = 0; }, "under_way_max is 0");
+}
+
+TEST_CASE("client: it leaves another service alone that has got an address", "[replicated][sim]")
+{
+    served s(1);
+    using sums = scaled_sum<1>;
+    using client_of_sums = basic_replicated_client<sums, long, simulation::world>;
+    auto o = s.options();
+    o.state = GENERATE("", "second");
+    client_of_sums astray(s.outside(), o);
+    auto const before = s.machines.now();
+    auto const refused = s.wait(astray.async_execute(5)).first;
+    CHECK(refused == errc::wrong_type);
+    CHECK_THAT(refused.what(), Catch::Contains("the service 'ledger'"));
+    CHECK(s.wait(astray.async_query(&sums::get)).first == errc::wrong_type);
+    CHECK(s.machines.now() - before < 1s);
+
+    // The other service has most of the listed addresses.
+    s.add_idle_machine("d");
+    basic_replicated<sums, long, simulation::world> own(s.machines.world_of("d"),
+                                                        {.directory = "sums",
+                                                         .self = 4,
+                                                         .members = {s.address_of(4)},
+                                                         .group = "books",
+                                                         .storage = {.type = "sums/1"}});
+    REQUIRE(!s.error_of(own.async_open()));
+    o = s.options();
+    o.members.push_back(s.address_of(4));
+    client_of_sums partly(s.outside(), o);
+    CHECK(s.wait(partly.async_execute(5)) == result(5));
+    CHECK(s.at(1).state().all.empty());
+    CHECK(s.second(1).state().all.empty());
+
+    o.members = {s.address_of(4)};
+    o.type = "sums/2";
+    client_of_sums other_type(s.outside(), o);
+    CHECK(s.wait(other_type.async_execute(5)).first == errc::wrong_type);
+    o.type = "sums/1";
+    client other_class(s.outside(), o);
+    CHECK(s.wait(other_class.async_execute(5)) == result(10));
+}
+
+TEST_CASE("client: a group answers to every name that it has had", "[replicated][sim]")
+{
+    bool is_renamed = false;
+    simulated_group<> g;
+    g.install(3, [&](simulation::world const& w, replicated_options o) {
+        auto const start = [&]<class Member>(std::shared_ptr<Member> m) -> std::shared_ptr<void> {
+            m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return m;
+        };
+        o.storage.type = is_renamed ? "books/1" : "";
+        return is_renamed ? start(std::make_shared<comparing_member>(w, o))
+                          : start(std::make_shared<member>(w, o));
+    });
+    g.add_idle_machine("client");
+    g.machines.run_for(2s);
+    is_renamed = true;
+    for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U}) { // At last, no directory has the old name.
+        g.machines.restart(g.name(id));
+        g.machines.run_for(2s);
+    }
+    auto const outside = g.machines.world_of("client");
+    client old_name(outside, {.members = g.listed});
+    basic_replicated_client<compared_ledger, long, simulation::world> new_name(
+        outside, {.members = g.listed});
+    CHECK(g.wait_for<std::uint64_t>(old_name.async_execute(1)) == result(1));
+    CHECK(g.wait_for<std::uint64_t>(new_name.async_execute_once("w/pay/0", 2)) == result(2));
+
+    // A workflow's step is repeated, and its command has other bytes.
+    CHECK(g.error_of(new_name.async_execute_once("w/pay/0", 3)) == errc::key_reused);
+    std::optional<perdure::detail::later_attempt> attempt(std::in_place, "w/pay/0");
+    auto spared = g.wait_for<std::uint64_t>([&](auto done) {
+        new_name.async_execute_once("w/pay/0", 3, done);
+        g.machines.isolate("client");
+        g.machines.run_for(1ms);
+        attempt.reset(); // The members have other processes, so they do not know it.
+        g.machines.heal();
+    });
+    CHECK(spared == result(2));
+    attempt.emplace("w/pay/0");
+    CHECK(!g.error_of(new_name.async_execute_once("w/pay/0", 4)));
+    CHECK(g.error_of(new_name.async_execute_once("w/pay/0", 5)) == errc::key_reused);
 }
 
 TEST_CASE("client: it learns of the other members, and continues without the one that it knew",
@@ -1205,6 +1289,10 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
     CHECK(hex(message::encode(message::welcome{2, {{1, "a:1"}}, {}, {7, 9}})) ==
           "0a02000000010000000100000003000000613a310f000000010100010000000000000000000000"
           "0700000000000000090000000000000001");
+    message::welcome named{.type = "t"};
+    named.classes.add("s", {"n", "a", 2});
+    CHECK(hex(message::encode(named))
+              .ends_with("0101000000740100000001000000730200010000006e0100000061"));
     CHECK(hex(message::encode(message::request{.number = 5, .bytes = as_bytes("r")})) ==
           "0b050000000000000072");
     CHECK(hex(message::encode(message::request{message::kind::query, 5, "s", 1, as_bytes("a")})) ==

@@ -280,8 +280,11 @@ public:
         auto const* const record = decode_(bytes);
         if (auto const r = record ? std::nullopt : skip_record_of(bytes))
             return pass(*r, at, reason, refused);
-        if (auto const d = results_.find_difference(at, bytes))
-            return refuse_results(*d, reason, refused);
+        if (auto const d = results_.find_difference(at, bytes)) {
+            if (results_.is_proof(*d, apply_version_of_all(types_)))
+                return refuse_results(*d, reason, refused);
+            results_.suspect(*d);
+        }
         auto* const watch =
             command.archives ? shapes_.begin(at, bytes, command.is_proposed) : nullptr;
         if (watch)
@@ -310,7 +313,7 @@ public:
 
 private:
     /// The digest of a command that threw without an effect.
-    static constexpr std::uint64_t thrown_digest = ~result_hash::version_bits;
+    static constexpr std::uint64_t thrown_digest = result_hash::value_bits;
 
     void pass(skip_record const& r, position at, char const*& reason, error_code& refused)
     {

@@ -4,8 +4,10 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/later_attempt.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/error.hpp>
@@ -23,6 +25,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 // A command as a record of the log. `Types` are durable_types: templates, so that who only includes them does not pay.
@@ -115,6 +118,35 @@ std::vector<std::byte> encode_command(Types const& types, any_command& command,
     if (ec)
         record.clear();
     return record;
+}
+
+/// Sets any_command::is_spared if the command's key belongs to a later_attempt. `ec` receives
+/// key_reused, or the error that the command's type threw.
+/// @param its  the types of the command's state
+template <class Types>
+void spare_later_attempt(Types const& its, any_command& command, receiver_id to, error_code& ec)
+{
+    if (command.key.text.empty() || !its.compares_commands || command.is_spared ||
+        command.not_kept || !later_attempt::has_key(command.key.text))
+        return;
+    std::uint32_t fingerprint = 0;
+    translate_encode(
+        [&] {
+            if (its.fingerprint)
+                return void(fingerprint = crc32c(as_bytes(its.fingerprint(command))));
+            std::vector<std::byte> bytes;
+            command.append_to(bytes, nullptr, its.command_version);
+            auto const sorted = command.sorted(nullptr);
+            fingerprint = crc32c(std::span(sorted ? *sorted : std::as_const(bytes)));
+        },
+        ec);
+    if (ec)
+        return;
+    auto const v = later_attempt::judge(
+        command.key.text, to, command.state ? command.state->first : std::string_view(), fingerprint);
+    command.is_spared = v == later_attempt::verdict::spared;
+    if (v == later_attempt::verdict::reused)
+        ec = errc::key_reused;
 }
 
 /** Decodes the command of a record, which is null if it was malformed. `command` must be one of the

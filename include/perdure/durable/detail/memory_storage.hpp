@@ -39,6 +39,16 @@ public:
 
     std::size_t clients() const noexcept override { return state().sessions().size(); }
     key_usage keys() const override { return state().sessions().keys().usage(); }
+    void add_problems(std::vector<health_problem>& all) const override
+    {
+        if (auto const& d = state().results().suspected())
+            all.push_back({.kind = problem_kind::results_changed,
+                           .text = "has replayed commands " + std::to_string(d->after + 1) +
+                                   " to " + std::to_string(d->up_to) +
+                                   " with other results than the log shows",
+                           .remedy = "if only their type or an unsaved member differs, take a "
+                                     "snapshot; otherwise stop, and keep the old effect in apply"});
+    }
     bool awaits_session(client_command const& c) const override
     {
         return state().awaits_session(c);

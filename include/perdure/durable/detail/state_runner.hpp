@@ -743,7 +743,7 @@ private:
         saver_.watch_replay();
         if (!batch_listeners_.empty())
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
-        if (health_.is_outdated())
+        if (parts_.state.results().review_suspicion(saver_.base().next) || health_.is_outdated())
             check_health();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);

@@ -59,6 +59,9 @@ public:
           types_(std::move(types)),
           commands_(std::make_shared<waiting_state>(world_.get_executor()))
     {
+        if (options.self !=
+            0) // A node knows its cluster, and may be the first with a renamed class.
+            types_.state = nullptr;
     }
 
     bool has_waiting_calls() const noexcept { return !waiting_.empty(); }
@@ -200,7 +203,8 @@ private:
                                         .patience = options_.patience,
                                         .network = options_.network,
                                         .connections = connections_,
-                                        .identity = map_->shards[n].identity};
+                                        .identity = map_->shards[n].identity,
+                                        .type = options_.self == 0 ? options_.storage.type : ""};
             // A lone copy on this node will serve by itself.
             if (std::ranges::all_of(o.members,
                                     [this](auto const& m) { return m.id == options_.self; }))

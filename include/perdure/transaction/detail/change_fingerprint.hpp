@@ -46,6 +46,9 @@ struct transaction_fingerprint {
         return {(sum % 65521) << 24 | (hash & hash_mask)};
     }
 
+    /// It has its own scheme, so it differs from none: see later_attempt.
+    static transaction_fingerprint spared() noexcept { return {std::uint64_t{0xffff} << 24}; }
+
     /// Whether they are surely of different changes.
     bool differs_from(transaction_fingerprint other) const noexcept
     {

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/commands/later_attempt.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/transaction/commit_log.hpp>
@@ -129,8 +130,14 @@ public:
     {
         auto const& id = c.id;
         auto const who = c.who;
-        auto const changes = fingerprint_of(c.parts);
+        auto changes = fingerprint_of(c.parts);
         bool const only_asks = c.parts.empty();
+        if (!only_asks && later_attempt::has_key(id)) {
+            if (later_attempt::judge(id, receiver_, {}, changes.bits) ==
+                later_attempt::verdict::reused)
+                return who->complete_all(reused_id(), {});
+            changes = transaction_fingerprint::spared();
+        }
         if (auto const same = running_.find(id); same != running_.end()) {
             // The group may have that abort already, and it stops no later call elsewhere. Other
             // changes get the id if that try aborts.
@@ -761,6 +768,7 @@ private:
     std::map<std::uint64_t, place_queue<transaction_ptr>> queues_; // by server
     decision_notes::start start_;
     std::uint64_t last_number_ = 0;
+    receiver_id receiver_;
     transaction_counters counters_;
 };
 

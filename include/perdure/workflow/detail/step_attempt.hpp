@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/commands/later_attempt.hpp>
 #include <perdure/retry/backoff.hpp>
 #include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
@@ -101,6 +102,7 @@ struct step_attempt : attempt_status {
     std::unique_ptr<remote_attempt> remote{}; ///< Null if it runs in this process.
     std::shared_ptr<void> watcher{};          ///< The timer that checks its heartbeats.
     std::shared_ptr<void> lent{};             ///< See lasting_call.
+    std::optional<later_attempt> later{};     ///< Set if it runs here, and may not be the first.
     bool is_final = false;                    ///< Another attempt would fail in the same way.
     bool is_noted = false;                    ///< The journal lists it as queued: see task_note.
 

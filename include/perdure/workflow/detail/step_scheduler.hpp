@@ -343,6 +343,8 @@ private:
         a->info.undoes = s.work->undoes;
         a->info.context = run.context();
         a->number = attempt_number(run, s);
+        if (!s.work->is_task && (a->number > 1 || s.is_inherited))
+            a->later.emplace(a->info.key);
         // A note is a signal, so it would end the count of a suspect's deaths.
         a->is_noted = s.work->is_task && !s.work->once && !s.is_inherited && a->number == 1 &&
                       run.needs_result(s) && run.journal().deaths == 0;

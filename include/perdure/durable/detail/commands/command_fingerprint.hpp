@@ -27,6 +27,8 @@ namespace perdure::detail {
 
 /// The scheme of the bytes from State::fingerprint.
 inline constexpr std::uint32_t own_scheme = 1;
+/// A client sends it for a command that the member must not compare: see later_attempt.
+inline constexpr std::uint64_t spared_fingerprint = std::uint64_t{2} << 32;
 
 /// Does not depend on the order of the classes, nor on those that were never raised.
 inline std::uint32_t sum_of_versions(class_versions const& classes)

@@ -68,6 +68,19 @@ struct command_stamp {
     }
     void show_earlier_effects(std::uint32_t bits) noexcept { store_little(&seed[12], bits); }
 
+    /// Whether an error that SQLite's log omits fails the command too. The mark is that the first of
+    /// the earlier effects is unknown, which perdure 0.8 reads, but never writes.
+    bool has_rules_of_0_9() const noexcept
+    {
+        return has_rules_of_0_8() && (load_little<std::uint32_t>(&seed[12]) >> 22 & 3) == 0;
+    }
+    /// Set `time` first. Effects that are shown afterwards must begin with an unknown one.
+    void ask_for_rules_of_0_9() noexcept
+    {
+        ask_for_rules_of_0_8();
+        show_earlier_effects(0);
+    }
+
     void prepend_to(std::vector<std::byte>& record) const
     {
         record.insert(record.begin(), size, std::byte());

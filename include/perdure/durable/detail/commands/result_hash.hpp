@@ -5,9 +5,11 @@
 #define PERDURE_DURABLE_DETAIL_COMMANDS_RESULT_HASH_HPP
 
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
+#include <perdure/snapshot/member_access.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 
 #include <boost/mpl/bool.hpp>
-#include <boost/serialization/nvp.hpp>
 #include <boost/serialization/version.hpp>
 
 #include <chrono>
@@ -20,6 +22,7 @@
 #include <string_view>
 #include <tuple>
 #include <type_traits>
+#include <typeinfo>
 #include <utility>
 #include <variant>
 
@@ -32,21 +35,36 @@ concept hashed_container = requires(T const& t) {
     t.begin() != t.end();
 } && !std::is_same_v<std::remove_cvref_t<decltype(*std::declval<T const&>().begin())>, T>;
 
-/* An archive that hashes the result of a command: docs/formats/durable.md#digests-of-results.
+/// Only asks whether a class has a `serialize` for any archive, so it needs no definitions.
+struct archive_probe {
+    using is_saving = boost::mpl::true_;
+    using is_loading = boost::mpl::false_;
+
+    archive_probe& operator&(auto const&);
+    archive_probe& operator<<(auto const&);
+    archive_probe& operator()(auto const&...);
+};
+
+/* Hashes the result of a command: docs/formats/durable.md#digests-of-results.
  *
  * A difference refuses an opening, so it leaves out all that a correct replay may change. The order
  * in a container does not count, because even a vector may be filled from an unordered map. Reals add
  * nothing, because that order or another build changes their rounding. Nor do pointers, and types that
  * it does not know.
+ *
+ * It reads the members of a class itself, because `serialize` may be compiled only for other archives.
  */
 class result_hash {
 public:
-    using is_saving = boost::mpl::true_;
-    using is_loading = boost::mpl::false_;
-
     /// These bits of a hash add up the class versions in the result. A class that has gained a field
     /// has another hash, although `apply` is the same.
-    static constexpr std::uint64_t version_bits = (std::uint64_t{1} << 24) - 1;
+    static constexpr std::uint64_t version_bits = (std::uint64_t{1} << 22) - 1;
+    /// This bit says that perdure 0.8 may give the result another hash.
+    static constexpr std::uint64_t changed_bit = version_bits + 1;
+    /// This bit says that the hash may cover a member that snapshots leave out, such as a statistic.
+    static constexpr std::uint64_t unsaved_bit = changed_bit << 1;
+    static constexpr std::uint64_t flag_bits = changed_bit | unsaved_bit;
+    static constexpr std::uint64_t value_bits = ~(version_bits | flag_bits);
 
     /// 0 if the result has nothing to compare.
     template <class T>
@@ -58,24 +76,7 @@ public:
         } catch (...) { // A replay throws too.
             return 0;
         }
-        return (hash.value_ & ~version_bits) | (hash.versions_ & version_bits);
-    }
-
-    template <class T>
-    result_hash& operator&(T const& value)
-    {
-        add(value);
-        return *this;
-    }
-    template <class T>
-    result_hash& operator<<(T const& value)
-    {
-        return *this & value;
-    }
-    void save_binary(void const*, std::size_t) noexcept {} // The bytes may include padding.
-    template <class T>
-    void register_type(T const* = nullptr) noexcept
-    {
+        return (hash.value_ & value_bits) | (hash.versions_ & version_bits) | hash.flags_;
     }
 
 private:
@@ -94,15 +95,51 @@ private:
             mix(sizeof(T) == 1 ? n & 0xff : n); // Whether `char` has a sign depends on the machine.
         } else if constexpr (!std::is_class_v<T> || requires { requires T::is_wrapper::value; }) {
             return;
-        } else if constexpr (requires(T& t) { t.serialize(*this, 0U); }) {
-            constexpr unsigned version = boost::serialization::version<T>::value;
-            versions_ += version;
-            // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): as every saving archive does
-            const_cast<T&>(v).serialize(*this, version);
+        } else if constexpr (requires(T& t, archive_probe& probe) { t.serialize(probe, 0U); }) {
+            flags_ |= changed_bit;
+            versions_ += boost::serialization::version<T>::value;
+            if constexpr (member_access::count<T>() != 0)
+                mix(member_access::visit(v, member_sum<T>{*this}));
+            else
+                ++versions_; // The next release may show its members.
         } else if constexpr (hashed_container<T>) {
             add_elements(v);
         }
     }
+
+    /// The term of one part in a sum, in which the order does not count.
+    template <class T>
+    std::uint64_t term_of(T const& part)
+    {
+        auto const hash = of(part);
+        versions_ += hash & version_bits;
+        flags_ |= hash & flag_bits;
+        return 1 + (hash & ~flag_bits);
+    }
+
+    /// Whether the program gives this class to perdure's archives.
+    static bool is_saved(std::string_view name) noexcept
+    {
+        auto const* c = versioned_class::newest;
+        while (c && name != c->name)
+            c = c->next;
+        return c != nullptr;
+    }
+
+    template <class Class>
+    struct member_sum {
+        result_hash& hash;
+
+        template <class... Members>
+        std::uint64_t of(auto const&... members) const
+        {
+            static bool const may_have_unsaved =
+                (unsaved_type<std::remove_cvref_t<Members>>::is_marked || ...) &&
+                is_saved(typeid(Class).name());
+            hash.flags_ |= may_have_unsaved ? unsaved_bit : 0;
+            return (hash.term_of(members) + ...);
+        }
+    };
 
     template <class T>
     void add_elements(T const& all)
@@ -113,20 +150,12 @@ private:
             mix(crc32c(std::as_bytes(std::span(all.begin(), all.end()))));
         } else {
             std::uint64_t sum = 0;
-            for (auto const& e : all) {
-                auto const hash = of(e);
-                sum += 1 + hash;
-                versions_ += hash & version_bits;
-            }
+            for (auto const& e : all)
+                sum += term_of(e);
             mix(sum);
         }
     }
 
-    template <class T>
-    void add(boost::serialization::nvp<T> const& named)
-    {
-        add(named.const_value());
-    }
     template <class T>
     void add(std::optional<T> const& maybe)
     {
@@ -137,7 +166,7 @@ private:
     template <class T, class E>
     void add(std::expected<T, E> const& v)
     {
-        ++versions_; // 0.8.0 left it out. Digests with other versions are not compared.
+        flags_ |= changed_bit;
         mix(v.has_value() ? 1 : 0);
         if (!v)
             add(v.error());
@@ -171,7 +200,7 @@ private:
         add(t.time_since_epoch());
     }
 
-    std::uint64_t value_ = 0, versions_ = 0;
+    std::uint64_t value_ = 0, versions_ = 0, flags_ = 0;
 };
 
 } // namespace perdure::detail

@@ -6,15 +6,16 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/commands/command_stamp.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/commands/result_hash.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -27,19 +28,23 @@ namespace perdure::detail {
 struct logged_digest {
     static constexpr std::size_t size = command_stamp::size;
     static constexpr std::uint64_t mark = std::uint64_t{1} << 63; ///< No stamp's time has it.
+    static constexpr std::uint32_t count_max = 0xff'ffff;
 
     position after = 0;
     position up_to = 0;
     std::uint32_t author = 0; ///< See member_log::author; 0 outside a group.
     std::uint64_t sum = 0;
+    /// Of the program that had these results: see apply_version_of_all. perdure 0.8 states none.
+    std::uint8_t apply_version = 0;
 
     void prepend_to(std::vector<std::byte>& record) const
     {
         record.insert(record.begin(), size, std::byte());
         span_writer out(record);
-        out.u32(command_stamp::kind);
+        out.u16(command_stamp::kind);
+        out.u16(apply_version != 0 ? 1 : 0); // perdure 0.8 then skips it.
         out.u64(up_to | mark);
-        out.u32(static_cast<std::uint32_t>(up_to - after));
+        out.u32(static_cast<std::uint32_t>(up_to - after) | std::uint32_t{apply_version} << 24);
         out.u32(author);
         out.u64(sum);
     }
@@ -49,12 +54,18 @@ struct logged_digest {
 inline std::optional<logged_digest> digest_in(std::span<std::byte const> record) noexcept
 {
     byte_reader in(record);
-    if (record.size() < logged_digest::size || in.u32() != command_stamp::kind)
+    if (record.size() < logged_digest::size || in.u16() != command_stamp::kind)
         return std::nullopt;
+    auto const form = in.u16();
     auto const up_to = in.u64() ^ logged_digest::mark;
-    auto const count = in.u32();
-    logged_digest const d{up_to - count, up_to, in.u32(), in.u64()};
-    return up_to < logged_digest::mark && count <= up_to ? std::optional(d) : std::nullopt;
+    auto count = in.u32();
+    auto const version = static_cast<std::uint8_t>(form == 0 ? 0 : count >> 24);
+    if (form != 0)
+        count &= logged_digest::count_max;
+    logged_digest const d{up_to - count, up_to, in.u32(), in.u64(), version};
+    bool const is_valid =
+        form == (version != 0 ? 1 : 0) && up_to < logged_digest::mark && count <= up_to;
+    return is_valid ? std::optional(d) : std::nullopt;
 }
 
 /* Sums the results of a state's commands, to write logged digests and to check them in a replay.
@@ -75,22 +86,22 @@ public:
     /// @param result  the result_hash of one result, which is not 0
     void add(position at, std::uint64_t result)
     {
-        auto const versions = result & result_hash::version_bits;
-        total_ += (result - versions) * (2 * at + 1) + versions;
+        total_ += (result & result_hash::value_bits) * (2 * at + 1) +
+                  (result & result_hash::version_bits);
+        flags_ |= result & result_hash::flag_bits;
         if (!history_.empty())
             remember(at);
     }
 
     /// The digest of the results since the last one. Nothing if there are none.
-    std::optional<logged_digest> take_digest(position reached) noexcept
+    std::optional<logged_digest> take_digest(position reached, std::uint8_t apply_version) noexcept
     {
         if (total_ == logged_total_)
             return std::nullopt;
-        logged_digest const d{logged_, reached, 0, total_ - logged_total_};
+        logged_digest const d{logged_, reached, 0, total_ - logged_total_, apply_version};
         logged_ = reached;
         logged_total_ = total_;
-        bool const fits = d.up_to - d.after <= (std::numeric_limits<std::uint32_t>::max)();
-        return fits ? std::optional(d) : std::nullopt;
+        return d.up_to - d.after <= logged_digest::count_max ? std::optional(d) : std::nullopt;
     }
 
     /// The records up to this position are from an earlier run, so find_difference() checks them.
@@ -100,18 +111,53 @@ public:
         author_ = author;
     }
 
-    /// The digest in the record at `at`, if it is the author's and the results here differ.
+    /// The digest in the record at `at`, if it is the author's and the results here differ. If it
+    /// states no apply_version, it gets that of the record.
     std::optional<logged_digest> find_difference(position at,
-                                                 std::span<std::byte const> record) const noexcept
+                                                 std::span<std::byte const> record) const
     {
         if (at > checked_ || history_.empty())
             return std::nullopt;
-        auto const d = digest_in(record);
-        if (!d || d->author != author_ || d->after < history_.front().at || d->up_to >= at)
+        auto d = digest_in(record);
+        if (!d || d->author != author_ || d->after < history_.front().at || d->up_to >= at ||
+            (d->apply_version == 0 && (flags_ & result_hash::changed_bit) != 0))
             return std::nullopt;
         auto const difference = total_at(d->up_to) - total_at(d->after) - d->sum;
-        bool const has_same_classes = (difference & result_hash::version_bits) == 0;
-        return difference != 0 && has_same_classes ? d : std::nullopt;
+        if (difference == 0 || (difference & ~result_hash::value_bits) != 0) // Of other classes.
+            return std::nullopt;
+        if (d->apply_version == 0)
+            d->apply_version = decode_durable_record(record).value_or(durable_record()).apply;
+        return d;
+    }
+
+    /// Whether a difference proves that `apply` has changed. Another version of it may have returned
+    /// another type, and a member that is not saved may have had another value.
+    bool is_proof(logged_digest const& d, std::uint8_t apply_version) const noexcept
+    {
+        return d.apply_version == apply_version && (flags_ & result_hash::unsaved_bit) == 0;
+    }
+    /// Notes a difference that proves nothing.
+    void suspect(logged_digest const& d)
+    {
+        if (!suspect_)
+            suspect_ = d;
+        suspect_->up_to = (std::max)(suspect_->up_to, d.up_to);
+    }
+    /// The range of such differences, until a snapshot holds their commands.
+    std::optional<logged_digest> const& suspected() const noexcept { return suspect_; }
+    /// Returns whether suspected() has changed since the last call.
+    /// @param unsaved  the first position that the newest snapshot lacks
+    bool review_suspicion(position unsaved) noexcept
+    {
+        if (!suspect_)
+            return false;
+        if (!std::exchange(has_shown_suspect_, true))
+            return true;
+        if (unsaved <= suspect_->up_to)
+            return false;
+        suspect_.reset();
+        has_shown_suspect_ = false;
+        return true;
     }
 
 private:
@@ -142,6 +188,9 @@ private:
     position logged_ = 0; ///< The end of the last digest.
     position checked_ = 0;
     std::uint32_t author_ = 0;
+    std::uint64_t flags_ = 0; ///< Those of all hashes so far.
+    std::optional<logged_digest> suspect_;
+    bool has_shown_suspect_ = false;
     std::vector<sum> history_{sum{0, 0}}; ///< Empty once the replay is over.
 };
 

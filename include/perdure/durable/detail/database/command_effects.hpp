@@ -34,8 +34,9 @@ struct logged_effects {
     static logged_effects decode(std::uint32_t bits, position at) noexcept
     {
         auto const distance = (at - bits) & position_mask;
-        return distance != 0 && distance < at ? logged_effects{at - distance, bits >> position_bits}
-                                              : logged_effects();
+        return distance != 0 && distance <= at
+                   ? logged_effects{at - distance, bits >> position_bits}
+                   : logged_effects();
     }
     std::uint32_t encode() const noexcept
     {
@@ -68,13 +69,14 @@ public:
     }
 
     /// @param reached  the state's position, which may have leapt
-    std::optional<logged_effects> take(position reached)
+    /// @param begins_unknown  see command_stamp::has_rules_of_0_9
+    std::optional<logged_effects> take(position reached, bool begins_unknown)
     {
         while (!all_.empty() && reached - all_.front().first > size_max)
             all_.pop_front();
         if (all_.empty())
             return std::nullopt;
-        logged_effects next{all_.front().first};
+        logged_effects next{all_.front().first - (begins_unknown ? 1 : 0)};
         for (; !all_.empty() && all_.front().first - next.first < logged_effects::count;
              all_.pop_front())
             next.effects |= static_cast<std::uint32_t>(all_.front().second)

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_LOG_COMMAND_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_LOG_COMMAND_LOG_HPP
 
+#include <perdure/detail/protocol_level.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/log_opener.hpp>
@@ -37,6 +38,7 @@ struct log_rules {
     bool returns_records = false;  ///< The state's own commands are decided with their bytes too.
     bool holds_commands = false;   ///< Commands may stay in memory until a snapshot covers them.
     bool reads_from_disk = true;   ///< Older commands normally leave memory without a snapshot.
+    protocol_level level = protocol_level::own; ///< The lowest of all copies.
 };
 
 /// The calls that only the log of a group has.

@@ -5,6 +5,8 @@
 #define PERDURE_DURABLE_DETAIL_SQLITE_CAUGHT_ERRORS_HPP
 
 #include <perdure/durable/detail/sqlite/errors.hpp>
+#include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/statement_watch.hpp>
 #include <perdure/durable/detail/sqlite/words.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -12,6 +14,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <limits>
 #include <sqlite3.h>
 #include <string_view>
 #include <utility>
@@ -23,22 +26,26 @@ namespace perdure::detail::sqlite {
  * PostgreSQL, a rollback to a savepoint from before the error makes up for it.
  *
  * The statements of sqlite_state report to this class. Errors of SQLite's own functions come from
- * its log, and their writes from its count of changes, which misses changes of the schema.
+ * its log and from a statement_watch. Their writes come from its count of changes, which misses
+ * changes of the schema.
  */
-class caught_errors final : error_listener {
+class caught_errors final : error_listener, public statement_watch::listener {
 public:
-    caught_errors() = default;
+    explicit caught_errors(guard const& g) : guard_(g) {}
     caught_errors(caught_errors const&) = delete;
     caught_errors& operator=(caught_errors const&) = delete;
     ~caught_errors() { end_command(); }
 
     /// Without this call, a command keeps its writes.
-    void begin_command(sqlite3* db) noexcept
+    /// @param sees_undone  false for the commands of perdure 0.8, which knew only SQLite's log
+    void begin_command(sqlite3* db, bool sees_undone) noexcept
     {
         db_ = db;
+        sees_undone_ = sees_undone;
         counted_ = sqlite3_total_changes64(db);
         has_written_ = has_failed_ = false;
         had_written_.clear();
+        statement_ = {};
         thread_errors::listener = this;
     }
     void stop_listening() noexcept
@@ -95,6 +102,7 @@ public:
             return;
         note_writes();
         had_written_.push_back(has_written_);
+        statement_ = {}; // Later statements lie deeper.
     }
     void on_release(std::size_t index)
     {
@@ -154,6 +162,39 @@ private:
         }
     }
 
+    /// perdure runs the command's own savepoints, so these calls concern only its statements.
+    bool watches_statement() const noexcept
+    {
+        return db_ && sees_undone_ && !is_in_statement_ && guard_.running == author::command;
+    }
+
+    void on_level(int depth) noexcept override
+    {
+        if (!watches_statement() || depth > statement_.depth)
+            return;
+        note_writes();
+        statement_ = {depth, has_written_};
+    }
+
+    void on_undone(int depth) noexcept override
+    {
+        if (!watches_statement() || depth != statement_.depth || is_in_virtual_table())
+            return;
+        // SQLite counts the changes of triggers and cascades, although it has undone them.
+        counted_ = sqlite3_total_changes64(db_);
+        has_written_ = statement_.had_written;
+        on_error(SQLITE_CONSTRAINT_FOREIGNKEY); // The log has reported any other error by now.
+    }
+
+    /// The outermost statement that SQLite may undo, or the last one.
+    struct undoable_statement {
+        int depth = (std::numeric_limits<int>::max)();
+        bool had_written = false;
+    };
+
+    guard const& guard_;
+    undoable_statement statement_;
+    bool sees_undone_ = false;
     sqlite3* db_ = nullptr;     ///< Null unless a command is watched.
     sqlite3_int64 counted_ = 0; ///< has_written_ covers so many of the connection's changes.
     bool has_written_ = false;

@@ -15,6 +15,7 @@
 #include <perdure/durable/detail/sqlite/retired_connections.hpp>
 #include <perdure/durable/detail/sqlite/row_hash.hpp>
 #include <perdure/durable/detail/sqlite/schema_text.hpp>
+#include <perdure/durable/detail/sqlite/statement_watch.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
 #include <perdure/durable/embedded_database.hpp>
 #include <perdure/durable/sqlite_options.hpp>
@@ -149,6 +150,7 @@ public:
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
         refuse_page_limit();
         list_attached_shadows();
+        statement_watch::install(db_.get(), caught_);
         scope_.open(db_.get());
         statistics_.open(db_.get());
         if (options_.hash)
@@ -195,6 +197,7 @@ public:
         disk_->forget();
         must_commit_ = false;
         own("BEGIN IMMEDIATE");
+        own(statement_watch::join_sql);
         statistics_.on_begin();
         with_hash(&row_hash::on_begin);
     }
@@ -220,7 +223,7 @@ public:
                                                    : rules::alone,
                              stamp_);
         if (stamp_ && stamp_->has_rules_of_0_8())
-            caught_.begin_command(db_.get());
+            caught_.begin_command(db_.get(), stamp_->has_rules_of_0_9());
         changes_before_ = sqlite3_total_changes64(db_.get());
     }
 
@@ -829,7 +832,7 @@ private:
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
-    caught_errors caught_;
+    caught_errors caught_{guard_};
     command_scope scope_{guard_, caught_};
     planner_statistics statistics_{guard_};
     std::optional<row_hash> hash_;

@@ -145,6 +145,16 @@ public:
     /// Forgets a query that was sent.
     void cancel(std::uint64_t number) { in_flight_.erase(number); }
 
+    /// Ends all calls. @param end  as for step()
+    template <class End>
+    void end_all(error_code const& why, End end)
+    {
+        for (auto const& [number, c] : std::exchange(in_flight_, {}))
+            end(number, in_doubt(c) ? errc::timed_out : why);
+        for (auto const& [number, c] : std::exchange(queued_, {}))
+            end(number, why);
+    }
+
     /** Sends the requests and ends the calls that are due. Returns when to call it again.
      *
      *  @param probes  learns which members have calls

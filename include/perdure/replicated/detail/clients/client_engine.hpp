@@ -48,7 +48,7 @@ public:
     virtual void abandon() = 0;
 };
 
-/// Uses only the command-related parts of the types.
+/// Uses only the parts of the types that command_types_of() sets. Without `state`, it compares no class.
 /// @throws std::invalid_argument naming field, value and rule.
 template <class World>
 std::shared_ptr<client_engine> make_client_engine(World const&, replicated_client_options&,

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/versions/group_classes.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 
 #include <cstddef>
@@ -49,6 +50,8 @@ struct welcome {
     std::vector<member_address> members{};
     command_forms forms{}; ///< The schema versions that its program reads.
     configuration_id configuration{};
+    std::string type{};      ///< See durable_options::type.
+    group_classes classes{}; ///< perdure 0.8 sends neither.
 };
 /// A command or a query. The client has chosen its number.
 struct request {
@@ -98,8 +101,12 @@ inline std::vector<std::byte> encode(welcome const& w)
     for (auto const& m : w.members)
         field_writer<byte_writer>{out}(m.id, m.address);
     out.sized_bytes(detail::encode(w.forms));
-    // Readers skip the last byte.
+    // Readers skip the third field.
     field_writer<byte_writer>{out}(w.configuration.group, w.configuration.index, true);
+    if (!w.type.empty() || !w.classes.empty()) {
+        out.sized_text(w.type);
+        w.classes.encode(out);
+    }
     return bytes;
 }
 inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
@@ -112,6 +119,11 @@ inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
     }
     auto forms = decode_command_forms(in.sized_bytes(in.remaining()));
     w.configuration = {.group = in.u64(), .index = in.u64()};
+    if (in.remaining() > 1) {
+        in.u8();
+        w.type = in.sized_text(in.remaining());
+        w.classes = group_classes::decode(in);
+    }
     if (!in.ok() || !forms)
         return std::nullopt;
     w.forms = std::move(*forms);

@@ -11,14 +11,17 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_source.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/clients/client_message.hpp>
 #include <perdure/replicated/detail/clients/client_queries.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/versions/group_settings.hpp>
+#include <perdure/replicated/detail/group/versions/settings_negotiation.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/world/detail/waiter.hpp>
@@ -52,12 +55,14 @@ namespace perdure::detail {
 template <class World>
 class client_service : public std::enable_shared_from_this<client_service<World>> {
 public:
+    /// @param settings  lives as long as the member reports to this object
     client_service(World world, std::weak_ptr<state_engine> state,
                    std::shared_ptr<replica_core const> consensus,
-                   std::shared_ptr<peer_engine> peers)
+                   settings_negotiation const& settings, std::shared_ptr<peer_engine> peers)
         : world_(std::move(world)),
           state_(std::move(state)),
           replica_(std::move(consensus)),
+          settings_(settings),
           peers_(std::move(peers))
     {
     }
@@ -157,7 +162,11 @@ private:
         auto const& known = replica_->known_members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
                                   .forms = forms_in(state->host().types()),
-                                  .configuration = {known.group, known.index}};
+                                  .configuration = {known.group, known.index},
+                                  .type = state->source().manifest().type,
+                                  .classes = settings_.own().classes};
+        if (auto const recorded = decode_group_settings(known.settings))
+            w.classes.add(recorded->classes);
         for (auto const& m : known.members)
             w.members.push_back({m.id, m.address});
         clients_.insert(client);
@@ -229,6 +238,7 @@ private:
         if (ec)
             return answer(client, r, ec);
         g->command->key.text = g->key = record->key.text;
+        g->command->is_spared = record->key.fingerprint == spared_fingerprint;
         auto done = [self = this->shared_from_this(), client, g,
                      r = client_message::request{r.what, r.number}](error_code aborted) {
             memory_sink result;
@@ -325,6 +335,7 @@ private:
     World world_;
     std::weak_ptr<state_engine> state_;
     std::shared_ptr<replica_core const> replica_;
+    settings_negotiation const& settings_;
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
     bool redirects_ = false, refuses_ = false;

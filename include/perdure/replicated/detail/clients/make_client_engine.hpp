@@ -13,6 +13,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/client_options.hpp>
@@ -56,6 +57,7 @@ namespace perdure::detail {
 /// 1. A request is a command or a query, and ends once.
 /// 2. A command has one identity.
 /// 3. A member that names a group gets requests only if that is the chosen one.
+/// 4. A member of another service gets no requests, and does not count in that choice.
 template <class World>
 class client_driver final : public client_engine,
                             private peer_listener,
@@ -69,6 +71,8 @@ public:
         : base(world),
           type_(options.state, types),
           forms_(types.forms()),
+          own_class_(types.state ? class_of(types) : state_class()),
+          own_type_(options.type),
           listed_(options.members),
           group_(options),
           calls_(options, world_.entropy()),
@@ -104,10 +108,14 @@ public:
             ec = explained(
                 asio::error::invalid_argument,
                 "client_command::sequence, which is 0; number a client's commands from 1");
+        if (!ec)
+            spare_later_attempt(type_.second, command, receiver_, ec);
         if (ec) {
             command.conclude(ec);
             return post_waiter(who);
         }
+        if (command.is_spared)
+            command.key.fingerprint = spared_fingerprint;
         if (!type_.first.empty())
             command.state = &type_;
         waiting_->waiters.push_back(who);
@@ -208,6 +216,9 @@ private:
             for (auto const& [by, w] : std::exchange(set_aside_, {}))
                 welcomed(by, w);
         }
+        if (has_only_other_services() && has_calls())
+            calls_.end_all(with_cause(errc::unavailable),
+                           [this](std::uint64_t number, error_code ec) { end(number, ec, {}); });
         if (next_sweep_ && now >= *next_sweep_)
             sweep(now);
         // The queues may still be full of commands that have timed out.
@@ -382,10 +393,21 @@ private:
         std::string text;
         for (auto const& p : peers_->status())
             text += p.address + ": " + why_unused(p) + ", ";
-        return explained(ec, text + "so no member of the group was asked");
+        return explained(has_only_other_services() ? errc::wrong_type : ec,
+                         text + "so no member of the group was asked");
+    }
+    bool has_only_other_services() const
+    {
+        return !other_services_.empty() && readers_.empty() && set_aside_.empty() &&
+               std::ranges::all_of(listed_, [this](member_address const& m) {
+                   return other_services_.contains(m.id);
+               });
     }
     std::string why_unused(peer_link_status const& p) const
     {
+        if (auto const other = other_services_.find(p.peer); other != other_services_.end())
+            return "the service '" + other->second +
+                   "' (if it is yours, give the client that `type`)";
         auto const w = set_aside_.find(p.peer);
         if (w == set_aside_.end())
             return p.cause && !p.connected ? p.cause.message() : "no answer";
@@ -420,6 +442,7 @@ private:
     void peer_disconnected(member_id who) override
     {
         greeted_.erase(who);
+        other_services_.erase(who);
         set_aside_.erase(who);
         readers_.erase(who);
         calls_.disconnected(who);
@@ -491,9 +514,26 @@ private:
             dial(m);
     }
 
+    /// The name of the member's service, if that is certainly not ours. Types overrule classes.
+    std::string other_service(client_message::welcome const& w) const
+    {
+        if (!own_type_.empty() && !w.type.empty())
+            return own_type_ == w.type ? std::string() : w.type;
+        auto name = w.classes.conflict_with(type_.first, own_class_, own_type_);
+        return name.empty() || w.type.empty() ? name : w.type;
+    }
+
     void welcomed(member_id by, client_message::welcome const& w)
     {
         greeted_.erase(by);
+        if (auto name = other_service(w); !name.empty() && !readers_.contains(by)) {
+            set_aside_.erase(by);
+            // A member without a group may yet learn our class from the one that it joins.
+            if (w.configuration.group != 0)
+                other_services_[by] = std::move(name);
+            return;
+        }
+        other_services_.erase(by);
         send_cancels(by, cancels_[by]);
         probes_.enable(by, world_.now());
         // A member without a group would give our commands to whichever group it joins.
@@ -531,6 +571,9 @@ private:
 
     named_types const type_;
     command_forms const forms_;
+    state_class const own_class_; ///< Empty if no class is compared.
+    std::string const own_type_;
+    receiver_id receiver_;
     std::vector<member_address> listed_;
     std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
     std::vector<member_address> newest_members_; ///< The members of that configuration.
@@ -539,6 +582,7 @@ private:
     client_group_choice group_;
     /// The welcomes of connected members that are not known to belong to our group.
     id_map<member_id, client_message::welcome> set_aside_;
+    id_map<member_id, std::string> other_services_; ///< Connected members: see other_service().
     client_calls calls_;
     std::chrono::nanoseconds const patience_;
     member_probes probes_;

@@ -93,6 +93,11 @@ public:
         settings_ = negotiation_for(std::move(reads));
         settings_.unrecorded().read_file(forms_file);
     }
+    /// See settings_negotiation::describe_states.
+    void on_states(group_classes classes, std::uint32_t result_types)
+    {
+        settings_.describe_states(std::move(classes), result_types);
+    }
     /// The opening restores the snapshot and replays the log into it.
     replica_core& recovering_replica() noexcept { return replica_; }
     /// See replica_writer::note_record.
@@ -733,6 +738,7 @@ private:
         auto a = decode_announcement(body);
         if (!a || a->limits.level < protocol_level::oldest_peer)
             return identities_.refuse(from);
+        results_.on_program(from, settings_.may_return_other_types(*a), a->limits.level);
         settings_.on_announcement(from, std::move(*a), now);
         // Filler that a full queue drops would make the link look fast.
         replica_.allow_filler(from, (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20));

@@ -50,7 +50,8 @@ public:
                 .waits_for_others = true,
                 .returns_records = true,
                 .holds_commands = true,
-                .reads_from_disk = parts_.reads_entries()};
+                .reads_from_disk = parts_.reads_entries(),
+                .level = core_.settings().level()};
     }
     command_forms const* negotiated_versions() const override
     {
@@ -86,7 +87,7 @@ public:
         auto const& c = core_.consensus().members();
         skip_decision::group g{
             .has_majority = is_majority(c, [&](member_id id) { return throwers.contains(id); }),
-            .knows_claims = core_.settings().limits().level >= protocol_level::v0_9};
+            .knows_claims = core_.settings().level() >= protocol_level::v0_9};
         for (auto const& m : c.members)
             g.all.push_back({m.id, static_cast<std::uint32_t>(m.disk), m.role == member_role::voter,
                              m.id == self() || core_.settings().is_connected(m.id)});

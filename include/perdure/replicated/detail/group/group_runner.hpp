@@ -105,7 +105,7 @@ public:
         admin_ = new_shared<admin_service>(operations_, core_.consensus(), core_.voters(), state,
                                            parts_.peers);
         clients_ = new_shared<client_service<World>>(parts_.world, state, core_.shared_consensus(),
-                                                     parts_.peers);
+                                                     core_.settings(), parts_.peers);
         return {this->shared_from_this(), &operations_};
     }
 

@@ -63,6 +63,10 @@ public:
             report_.detail = "it holds '" + stored->type + "', not '" + m.type + "'";
             return errc::wrong_type;
         }
+        auto classes = group_classes::of(parts_.codec.types);
+        if (stored) // The program before this one may have recorded no class in the group.
+            classes.add({}, stored->owner);
+        core_.on_states(std::move(classes), result_types_of(parts_.codec.types));
         // The manifest is written after the log.
         has_lost_log_ = stored && report_.log.outcome == recovery_outcome::created;
         m.of = manifest::kind::member;

@@ -4,6 +4,8 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_HEALTH_RESULT_EXCHANGE_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_HEALTH_RESULT_EXCHANGE_HPP
 
+#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/protocol_level.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/health/hash_comparison.hpp>
@@ -42,9 +44,9 @@ public:
             return;
         reported_at_ = now;
         if (has_news())
-            send_to_all(group_message::encode(group_message::kind::results, news()), out);
+            send_to_all(group_message::encode(group_message::kind::results, news()), true, out);
         if (hashes_.has_news())
-            send_to_all(encode_fields(group_message::kind::data_hash, hashes_.news()), out);
+            send_to_all(encode_fields(group_message::kind::data_hash, hashes_.news()), false, out);
     }
     /// The time at which step() sends messages.
     time_point next_report() const
@@ -52,14 +54,26 @@ public:
         return (std::min)({next_news(), result_poll_.deadline(), hash_poll_.deadline()});
     }
 
+    /// A member has announced its program.
+    /// @param has_other_types  see settings_negotiation::may_return_other_types
+    void on_program(member_id who, bool has_other_types, protocol_level level)
+    {
+        if (has_other_types)
+            other_types_[who] = level;
+        else
+            other_types_.erase(who);
+    }
+
     /// Compares another member's results with this one's.
     void on_results(member_id from, std::span<std::byte const> bytes, time_point now,
                     group_effects& out)
     {
-        auto const theirs = group_message::decode_results(bytes);
+        auto theirs = group_message::decode_results(bytes);
         if (!theirs)
             return;
         if (auto const own = digest(theirs->after, theirs->up_to)) {
+            if (other_types_.contains(from)) // Only the digests of the states can be compared.
+                theirs->sum = own->sum;
             // Digests of the state count only if they were equal before: see result_comparison.
             bool const has_state = own->state_after == theirs->state_after && own->state_after != 0;
             if (result_poll_.on_digest(replica_.members(), from, {own->up_to, own->after},
@@ -155,19 +169,28 @@ private:
                 out.control.push_back({id, encode_fields(group_message::kind::data_hash, *own)});
     }
 
-    void send_to_all(std::vector<std::byte> const& bytes, group_effects& out) const
+    /// perdure 0.8 would compare results of other types, and so outvote itself.
+    bool gets_results(member_id who) const
+    {
+        auto const other = other_types_.find(who);
+        return other == other_types_.end() || other->second >= protocol_level::v0_9;
+    }
+
+    void send_to_all(std::vector<std::byte> const& bytes, bool are_results,
+                     group_effects& out) const
     {
         for (auto const& m : replica_.members().members)
-            if (m.id != self_)
+            if (m.id != self_ && (!are_results || gets_results(m.id)))
                 out.control.push_back({m.id, bytes});
     }
 
     void send_digest(member_id to, log_index after, log_index up_to, group_effects& out)
     {
-        if (auto const own = digest(after, up_to))
+        if (auto const own = digest(after, up_to); own && gets_results(to))
             out.control.push_back({to, group_message::encode(group_message::kind::results, *own)});
     }
 
+    id_map<member_id, protocol_level> other_types_; ///< See on_program().
     hash_comparison hashes_;
     result_poll result_poll_, hash_poll_;
     log_index outvoted_ = 0;

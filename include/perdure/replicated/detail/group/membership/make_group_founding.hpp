@@ -128,7 +128,8 @@ private:
         disk_ = world_.entropy() | 1;
         point_ = founding_point(options_.consensus, disk_,
                                 (std::max)(state_->status().applied, position(1)));
-        point_.members.settings = encode(group_settings{forms_in(types_), limits_of(options_)});
+        point_.members.settings = encode(
+            group_settings{forms_in(types_), limits_of(options_), group_classes::of(types_)});
         snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
             make_snapshot_engine(world_, options_.directory + "/snapshots",
                                  options_.storage.snapshots),

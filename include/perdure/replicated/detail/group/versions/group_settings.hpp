@@ -5,11 +5,13 @@
 #define PERDURE_REPLICATED_DETAIL_GROUP_VERSIONS_GROUP_SETTINGS_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/protocol_level.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/replicated/detail/group/versions/group_classes.hpp>
 #include <perdure/replicated/options.hpp>
 
 #include <algorithm>
@@ -18,6 +20,7 @@
 #include <limits>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -70,6 +73,7 @@ inline protocol_level get_level(byte_reader& in)
 struct group_settings {
     command_forms versions{};
     group_limits limits{};
+    group_classes classes{}; ///< They follow the level, so settings without one have none.
 
     friend bool operator==(group_settings const&, group_settings const&) = default;
 };
@@ -133,6 +137,8 @@ inline std::vector<std::byte> encode(group_settings const& s)
     put_fields(out, s.limits);
     out.sized_bytes(encode(s.versions));
     put_level(out, s.limits.level);
+    if (s.limits.level != protocol_level::v0_7 && !s.classes.empty())
+        s.classes.encode(out);
     return bytes;
 }
 
@@ -144,9 +150,21 @@ inline std::optional<group_settings> decode_group_settings(std::span<std::byte c
     auto limits = get_fields<group_limits>(in);
     auto versions = decode_command_forms(in.sized_bytes(in.remaining()));
     limits.level = get_level(in);
+    bool const has_classes = limits.level != protocol_level::v0_7 && in.remaining() != 0;
+    auto classes = has_classes ? group_classes::decode(in) : group_classes();
     if (!in.ok() || major != 1 || !limits.is_valid() || !versions)
         return std::nullopt;
-    return group_settings{std::move(*versions), limits};
+    return group_settings{std::move(*versions), limits, std::move(classes)};
+}
+
+/// Stands for the types that the states' `apply` returns. It is not 0, and compilers may differ in it.
+inline std::uint32_t result_types_of(durable_types const& types)
+{
+    auto sum = crc32c(as_bytes(std::string_view(types.result->name())));
+    if (types.beside)
+        for (auto const& [name, its] : *types.beside)
+            sum += result_types_of(its) * (crc32c(as_bytes(name)) | 1);
+    return sum | 1;
 }
 
 /// The first message on each connection between members.
@@ -155,7 +173,9 @@ struct announcement {
     command_forms writes{}; ///< See unrecorded_versions.
     std::uint64_t group = 0;
     group_limits limits{};
-    bool has_proof = true; ///< The sender knows that the group uses `writes`.
+    bool has_proof = true;          ///< The sender knows that the group uses `writes`.
+    std::uint32_t result_types = 0; ///< See result_types_of. perdure 0.8 sends none.
+    group_classes classes{};        ///< Only with `result_types`.
 };
 
 /// The bytes after the message's kind.
@@ -169,6 +189,10 @@ inline std::vector<std::byte> encode(announcement const& a)
     put_fields(out, a.limits);
     out.u8(a.has_proof ? 1 : 0);
     put_level(out, a.limits.level);
+    if (a.limits.level != protocol_level::v0_7 && a.result_types != 0) {
+        out.u32(a.result_types);
+        a.classes.encode(out);
+    }
     return bytes;
 }
 
@@ -185,6 +209,10 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
     a.limits = get_fields<group_limits>(in);
     a.has_proof = in.boolean();
     a.limits.level = get_level(in);
+    if (a.limits.level != protocol_level::v0_7 && in.remaining() != 0) {
+        a.result_types = in.u32();
+        a.classes = group_classes::decode(in);
+    }
     if (!in.ok() || !a.limits.is_valid())
         return std::nullopt;
     return a;

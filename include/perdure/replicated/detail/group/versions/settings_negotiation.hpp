@@ -37,7 +37,7 @@ namespace perdure::detail {
  * Invariants:
  * 1. Versions rise, and limits relax, only while every member is connected and has announced so.
  * 2. While the settings in the log count, announcements do not change how this member writes,
- *    except that they can turn stamps off.
+ *    except that they can turn stamps off, and lower the level.
  * 3. Once commands may be encoded, that stays so.
  */
 class settings_negotiation {
@@ -56,6 +56,13 @@ public:
 
     // -- inputs
 
+    /// Call it before the first announcement. @param result_types  see result_types_of
+    void describe_states(group_classes classes, std::uint32_t result_types)
+    {
+        own_.classes = std::move(classes);
+        result_types_ = result_types;
+        update();
+    }
     /// The committed configuration, or the founders with index 0.
     void on_configuration(configuration const& c)
     {
@@ -112,7 +119,9 @@ public:
                 .writes = proven ? *proven : command_forms(),
                 .group = configuration_ ? configuration_->first : 0,
                 .limits = own_.limits,
-                .has_proof = proven != nullptr};
+                .has_proof = proven != nullptr,
+                .result_types = result_types_,
+                .classes = own_.classes};
     }
     /// The settings that the next configuration should have. Nothing if no change is due.
     std::optional<std::vector<std::byte>> const& proposal() const noexcept { return proposal_; }
@@ -129,6 +138,9 @@ public:
         return is_ready_ && writable_ ? &*writable_ : nullptr;
     }
     group_limits const& limits() const noexcept { return limits_; }
+
+    /// The level that all members have announced. It falls if one of them goes back.
+    protocol_level level() const noexcept { return level_; }
 
     /// Replaces a member's own limits with the group's. `results` stays, because no effect depends
     /// on it.
@@ -151,6 +163,18 @@ public:
         return common != own_.versions;
     }
 
+    /// Whether a member's results may differ from these although both programs are right, because
+    /// one release has raised an apply_version, and returns another type.
+    bool may_return_other_types(announcement const& a) const
+    {
+        auto const differs = [this](command_forms const& state) {
+            auto const* const own = find_forms(own_.versions.beside, state.name);
+            return own && own->apply != state.apply;
+        };
+        return a.result_types != result_types_ && (a.reads.apply != own_.versions.apply ||
+                                                   std::ranges::any_of(a.reads.beside, differs));
+    }
+
 private:
     struct peer {
         announcement last;
@@ -160,6 +184,7 @@ private:
     struct poll {
         std::vector<command_forms const*> programs; ///< Without duplicates.
         group_limits limits{.level = protocol_level::own};
+        group_classes classes{};
         bool is_complete = true;
     };
 
@@ -172,16 +197,18 @@ private:
     poll poll_members() const
     {
         poll all;
-        auto const count = [&all](command_forms const& reads, group_limits const& limits) {
+        auto const count = [&all](command_forms const& reads, group_limits const& limits,
+                                  group_classes const& classes) {
             if (std::ranges::none_of(all.programs, [&](auto const* p) { return *p == reads; }))
                 all.programs.push_back(&reads);
             all.limits = safe_for_both(all.limits, limits);
+            all.classes.add(classes);
         };
         for (auto const id : members_)
             if (id == self_)
-                count(own_.versions, own_.limits);
+                count(own_.versions, own_.limits, own_.classes);
             else if (auto const* const a = connected(id))
-                count(a->reads, a->limits);
+                count(a->reads, a->limits, a->classes);
             else
                 all.is_complete = false;
         return all;
@@ -195,12 +222,16 @@ private:
         auto next = recorded_;
         if (all.is_complete)
             next = {next_versions(all.programs, next ? &next->versions : unrecorded_.proven()),
-                    all.limits};
+                    all.limits, next ? next->classes : group_classes()};
         else if (next)
             next->limits = safe_for_both(next->limits, all.limits);
+        // No command waits for the classes, because a leader of perdure 0.8 never records them.
+        bool const is_change_due = next != recorded_;
+        if (next && next->limits.level != protocol_level::v0_7)
+            next->classes.add(all.classes);
         proposal_.reset();
-        if (next && next != recorded_)
-            proposal_ = encode(*next);
+        if (next != recorded_)
+            proposal_ = encode(next.value());
 
         limits_ = recorded_ ? safe_for_both(own_.limits, recorded_->limits)
                             : safe_for_both(limits_, all.limits);
@@ -208,7 +239,7 @@ private:
         for (auto const id : members_)
             if (auto const p = peers_.find(id); p != peers_.end())
                 others.push_back(&p->second.last);
-        is_final_ = !proposal_ && (recorded_ || unrecorded_.has_proof(others));
+        is_final_ = !is_change_due && (recorded_ || unrecorded_.has_proof(others));
         if (recorded_)
             use_recorded_versions();
         else
@@ -216,6 +247,9 @@ private:
         // The log turns stamps off only while all members are connected.
         for (auto const* const a : others)
             writable_->stamps = writable_->stamps && a->reads.stamps;
+        level_ = recorded_ ? limits_.level : protocol_level::oldest_peer;
+        for (auto const* const a : others)
+            level_ = (std::min)(level_, a->limits.level);
         if (writable_ == own_.versions)
             writable_.reset();
     }
@@ -232,6 +266,7 @@ private:
 
     member_id self_;
     group_settings own_;
+    std::uint32_t result_types_ = 0;
     std::chrono::nanoseconds timeout_;
     unrecorded_versions unrecorded_;
 
@@ -245,6 +280,7 @@ private:
     std::optional<std::vector<std::byte>> proposal_;
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
+    protocol_level level_ = protocol_level::oldest_peer;
     bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
     bool is_ready_ = false;
 };
