@@ -198,8 +198,8 @@ public:
 
     node::options_type common;
     std::function<void(node_id viewer, perdure::peer_event const&)> on_event;
-    /// Gets the `up` that a node repeats after its startup grace, which is no change.
-    std::function<void(perdure::peer_event const&)> on_repeated_up;
+    /// Gets an event that only lists the heard peers after a node's startup grace, which is no change.
+    std::function<void(perdure::peer_event const&)> on_grace_end;
     std::set<node_id> running;
     std::map<node_id, std::string> data;
 
@@ -209,10 +209,11 @@ private:
         p.async_wait_event([this, id, &p](perdure::error_code ec, perdure::peer_event const& e) {
             if (ec)
                 return;
-            if (e.heard && e.change == perdure::peer_change::up &&
-                e.evidence.before == perdure::peer_status::up) {
-                if (on_repeated_up)
-                    on_repeated_up(e);
+            bool const is_repeated = e.change == perdure::peer_change::up &&
+                                     e.evidence.before == perdure::peer_status::up;
+            if (e.heard && (is_repeated || e.node == id)) {
+                if (on_grace_end)
+                    on_grace_end(e);
                 return follow(id, p);
             }
             if (e.change == perdure::peer_change::down)

@@ -12,6 +12,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <sys/stat.h>
 #include <utility>
 #include <vector>
 
@@ -109,6 +110,21 @@ TEST_CASE("SQLite: kept statements stay the program's, and never reach the next 
     s.base.close();
     s.open(false);
     CHECK(sum() == 11);
+}
+
+TEST_CASE("SQLite: other users cannot read its files")
+{
+    auto const before = ::umask(022);
+    connected s({.schema = "CREATE TABLE t AS SELECT 1 AS v"});
+    s.commit();
+    ::umask(before);
+    int count = 0;
+    for (auto const& file : std::filesystem::directory_iterator(s.path())) {
+        CAPTURE(file.path());
+        CHECK(file.status().permissions() == std::filesystem::perms(0640));
+        ++count;
+    }
+    CHECK(count >= 2); // The database and its log.
 }
 
 TEST_CASE("SQLite: an old connection closes after its last statement, which may outlive the state")

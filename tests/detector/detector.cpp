@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/race.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
@@ -175,6 +176,64 @@ TEST_CASE("detector: heartbeats of other clusters, other keys and garbage have n
     heartbeat_sender third(context, good);
     third.open();
     run_until(context, [&] { return d.status(7) == peer_status::up; });
+}
+
+TEST_CASE("detector: a race with a timer loses no event, and keeps their order", "[detector][asio]")
+{
+    asio::io_context context;
+    auto options = quick();
+    options.estimator.timeout = 1h;
+    fixed_detector d(context, options);
+    d.open();
+    std::vector<node_id> expected, seen;
+    // The coroutine may run on another executor than the detector.
+    auto const executor = GENERATE(false, true) ? asio::any_io_executor(asio::make_strand(context))
+                                                : context.get_executor();
+    int ticks = 0;
+    auto const follow = [&]() -> asio::awaitable<void> {
+        for (int round = 0; round != 200; ++round) {
+            if (auto const node = expected.size() + 1; round < 100 && round % 2 == 0) {
+                expected.push_back(node);
+                d.add_peer(node);
+                asio::post(context, [&d, node] { d.hear(node); });
+            }
+            auto const first =
+                co_await test::race(d.async_wait_event(asio::use_awaitable), round % 5);
+            if (first.index() == 0)
+                seen.push_back(std::get<0>(first).node);
+            else
+                ticks += round < 100;
+        }
+    };
+    auto const has_ended = test::spawn_racer(executor, follow());
+    run_until(context, [&] { return *has_ended; });
+    CHECK(seen == expected);
+    CHECK(ticks > 5);
+}
+
+TEST_CASE("detector: the event of a cancelled wait goes to the next one", "[detector][asio]")
+{
+    asio::io_context context;
+    fixed_detector d(context, quick());
+    d.open();
+    auto const peers = GENERATE(node_id{1}, node_id{2});
+    asio::cancellation_signal signal;
+    std::vector<node_id> seen;
+    auto const note = [&](error_code ec, peer_event const& e) { seen.push_back(ec ? 0 : e.node); };
+    d.async_wait_event(asio::bind_cancellation_slot(signal.slot(), note));
+    d.async_wait_event(note);
+    context.poll();
+    for (node_id node = 1; node <= peers; ++node) {
+        d.add_peer(node);
+        d.hear(node);
+    }
+    signal.emit(asio::cancellation_type::total); // The first event is on its way.
+    context.poll();
+    CHECK(seen == std::vector<node_id>{0, 1});
+    d.close();
+    d.async_wait_event(note);
+    context.poll();
+    CHECK(seen == std::vector<node_id>{0, 1, peers == 2 ? 2U : 0U});
 }
 
 TEST_CASE("detector: no event is lost when a wait is cancelled", "[detector][asio]")

@@ -126,7 +126,8 @@ struct follower {
         peers.async_wait_event([this](error_code ec, peer_event const& event) {
             if (ec)
                 return;
-            CHECK(event.observer != event.node);
+            if (event.observer == event.node)
+                own_events << event.change << ": " << event << '\n';
             follow_event(ring, event);
             follow_event(all_up, event);
             follow_event(services, peers, event);
@@ -141,6 +142,7 @@ struct follower {
     published<failover_ring<followed_ring>> ring{failover_ring(followed_ring{1, 2, 3})};
     availability::live<> all_up;
     fleet_ring services;
+    std::ostringstream own_events;
     bool has_moved_keys = false;
 };
 
@@ -227,6 +229,32 @@ TEST_CASE("follow_event: a node that joins knows which members are missing", "[d
     CHECK(at[2]->all_up.status(now()).units ==
           std::vector{unit_state::unobserved, unit_state::left, unit_state::down});
     CHECK(at[2]->all_up.seen(1, now()).failures == 0);
+}
+
+TEST_CASE("follow_event: a node that is alone takes all keys when its grace ends", "[detector]")
+{
+    using availability::unit_state;
+    followers fleet{GENERATE(false, true)};
+    CAPTURE(fleet.has_observers);
+    fleet.start(2);
+    fleet.machines.run_for(4s);
+    auto& lone = *fleet.at[2];
+    CHECK(!lone.has_moved_keys);
+    fleet.machines.run_for(2s);
+    CHECK(lone.ring.latest().size() == 1);
+    CHECK(lone.ring.latest().node_for(7) == 2U);
+    CHECK(lone.services.size() == 1);
+    CHECK(lone.all_up.status(fleet.machines.world_of("2").now()).units ==
+          std::vector{unit_state::down, unit_state::unobserved, unit_state::down, unit_state::up});
+
+    fleet.start(1);
+    fleet.start(3);
+    fleet.machines.run_for(10s);
+    CHECK(lone.ring.latest().size() == 3);
+    CHECK(lone.all_up.works_now());
+    CHECK(lone.all_up.seen(0, fleet.machines.world_of("2").now()).failures == 0);
+    CHECK(lone.own_events.str() == "suspect: this node hears no peer after its startup grace\n");
+    CHECK(fleet.at[1]->own_events.str().empty());
 }
 
 TEST_CASE("follow_event: a node that stalls at its start moves no keys", "[detector]")

@@ -116,7 +116,7 @@ TEST_CASE("pods: a node that joins lists its heard peers once, after its startup
 {
     pods f;
     std::ostringstream out;
-    f.on_repeated_up = [&](peer_event const& e) {
+    f.on_grace_end = [&](peer_event const& e) {
         if (e.observer == 1U && e.heard == std::vector<node_id>{2})
             out << f.machines.now() / 100ms << ' ' << e << '\n';
     };

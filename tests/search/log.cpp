@@ -9,6 +9,8 @@
 #include "support/disk_world.hpp"
 #include <perdure/wal.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
@@ -247,7 +249,7 @@ private:
         for (bool more = true; more;) {
             more = false;
             if (!std::exchange(is_tailing_, true))
-                tailer_->async_next([this](error_code ec) { tail_result_ = ec; });
+                start_tail_wait();
             // Only every second look lists the directory.
             tailer_world_->advance(500ms);
             tailer_io_.restart();
@@ -259,9 +261,24 @@ private:
         }
     }
 
+    /// As in a race with a timer, every second wait is cancelled after a few turns of the loop.
+    void start_tail_wait()
+    {
+        tailer_->async_next(perdure::asio::bind_cancellation_slot(
+            tail_signal_.slot(), [this](error_code ec) { tail_result_ = ec; }));
+        if (++tail_waits_ % 2 != 0)
+            return;
+        tailer_io_.restart();
+        for (auto turns = tail_waits_ / 2 % 5; turns != 0; --turns)
+            tailer_io_.poll_one();
+        tail_signal_.emit(perdure::asio::cancellation_type::total);
+    }
+
     /// Returns whether the tailer may have more.
     bool judge_tail(error_code const& ec)
     {
+        if (ec == perdure::asio::error::operation_aborted || (!ec && tail_waits_ % 3 == 0))
+            return true; // The result is dropped.
         if (ec == errc::position_out_of_range &&
             tailer_->next_position() < tailer_->first_position()) {
             tailed_to_ = tailer_->first_position() - 1;
@@ -270,7 +287,7 @@ private:
             tailer_->resume_at(tailed_to_ + 1);
             return true;
         }
-        // Its directories are missing until an opening has made them.
+        // A power cut may take back the directories that an opening has made.
         require(!ec || !judges_tailer() || ec == boost::system::errc::no_such_file_or_directory,
                 "a tailer fails: ", ec.what());
         tailer_->visit([this](position at, std::span<std::byte const> bytes) {
@@ -509,6 +526,8 @@ private:
     std::optional<test::disk_world> tailer_world_;
     std::optional<perdure::basic_log_tailer<test::disk_world>> tailer_;
     std::optional<error_code> tail_result_;
+    perdure::asio::cancellation_signal tail_signal_;
+    unsigned tail_waits_ = 0;
     bool is_tailing_ = false;
     std::map<position, std::string> tailed_;
     position tailed_to_ = 0;

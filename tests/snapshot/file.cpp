@@ -100,8 +100,11 @@ TEST_CASE("save and load: a type that throws leaves the old value", "[snapshot][
 TEST_CASE("save: what stands at the path keeps its mode, and links stay", "[snapshot][core]")
 {
     temporary_directory const dir;
+    auto const before = ::umask(022);
     perdure::save(dir / "token", first);
-    REQUIRE(::chmod((dir / "token").c_str(), 0640) == 0);
+    ::umask(before);
+    CHECK(std::filesystem::status(dir / "token").permissions() == std::filesystem::perms(0640));
+    REQUIRE(::chmod((dir / "token").c_str(), 0664) == 0);
     std::filesystem::create_directory(dir / "links");
     std::filesystem::create_symlink("../token", dir / "links/one");
     std::filesystem::create_symlink(dir / "links/one", dir / "two");
@@ -112,7 +115,7 @@ TEST_CASE("save: what stands at the path keeps its mode, and links stay", "[snap
     perdure::save(dir / "new", second);
     struct stat now {};
     REQUIRE(::lstat((dir / "token").c_str(), &now) == 0);
-    CHECK((now.st_mode & 07777) == 0640);
+    CHECK((now.st_mode & 07777) == 0664);
     CHECK(perdure::load<config>(dir / "token") == second);
     CHECK(perdure::load<config>(dir / "new") == second);
     CHECK(std::filesystem::is_symlink(dir / "two"));

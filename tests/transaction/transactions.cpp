@@ -7,6 +7,8 @@
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/transaction/metrics.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -550,6 +552,37 @@ TEST_CASE("transaction: G9 who has nothing to change is asked once", "[transacti
     auto const done = city.commit("1", {{city.now()->far, {}}, city.now()->a.change(5)});
     CHECK(text(done) == "committed");
     CHECK(city.commit("2", {{city.now()->far, {}}}));
+}
+
+TEST_CASE("transaction: the next report has the contradictions of cancelled waits",
+          "[transaction][sim]")
+{
+    bank city;
+    auto& t = *city.now();
+    std::string const cancelled = GENERATE("commit", "settle", "settle, when it has completed");
+    CAPTURE(cancelled);
+    boost::asio::cancellation_signal signal;
+    auto const cancel = [&] { signal.emit(boost::asio::cancellation_type::total); };
+    auto const dropped = [&] {
+        return boost::asio::bind_cancellation_slot(signal.slot(), [](error_code, auto const&) {});
+    };
+    if (cancelled == "commit") {
+        city.there.agrees = false;
+        t.money.async_commit("1", transaction_part(t.far, {}))(dropped());
+    } else {
+        city.there.hears_decision = false;
+        REQUIRE(city.commit("1", {{t.far, {}}}).committed);
+        city.there.hears_decision = true;
+        city.there.agrees = false;
+        if (cancelled != "settle") // It shares the settlement, and its handler runs first.
+            t.money.async_settle([&](error_code, transaction_report const&) { cancel(); });
+        t.money.async_settle(dropped());
+    }
+    if (!cancelled.ends_with("completed"))
+        cancel();
+    city.machines.run_for(1s);
+    CHECK(city.settle().contradicted == std::vector<std::string>{"far"});
+    CHECK(city.settle().contradicted.empty());
 }
 
 TEST_CASE("transaction: G11 the result tells where an operator did otherwise", "[transaction][sim]")

@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include "support/disk_world.hpp"
+#include "support/race.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/wal.hpp>
@@ -12,14 +13,18 @@
 #include <perdure/wal/metrics.hpp>
 #include <perdure/world/system_world.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <sstream>
 #include <stdexcept>
@@ -31,6 +36,7 @@
 namespace consumers_test {
 namespace {
 
+namespace asio = boost::asio;
 namespace simulation = perdure::simulation;
 using namespace std::chrono_literals;
 using perdure::errc;
@@ -164,7 +170,181 @@ struct queue : with_disk, outbox {
     }
 };
 
+/// Appends 60 records one by one, and waits for each beside a timer that wins at every possible moment.
+/// `on_tick` runs when the timer has won. With `is_nested`, a second timer may drop the first race's result.
+asio::awaitable<void> read_in_races(queue& q, auto& reader, bool is_nested,
+                                    std::vector<position>& seen, auto on_tick)
+{
+    for (int round = 0; seen.size() < 60 && round != 1000; ++round) {
+        if (q.log->next_position() <= 60) {
+            auto const record = std::to_string(q.log->next_position());
+            co_await q.log->async_append(record, asio::use_awaitable);
+        }
+        q.world.advance(10ms);
+        auto inner = test::race(reader.async_next(asio::use_awaitable), is_nested ? 20 : round % 9);
+        bool has_won = false;
+        if (is_nested) {
+            auto const first = co_await test::race(std::move(inner), round % 9);
+            has_won = first.index() == 0;
+        } else {
+            auto const first = co_await std::move(inner);
+            has_won = first.index() == 0;
+        }
+        if (has_won)
+            reader.visit([&](position at, auto) { seen.push_back(at); });
+        else
+            on_tick();
+    }
+}
+
 } // namespace
+
+TEST_CASE("readers: a race with a timer loses no record", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    perdure::basic_log_tailer<test::disk_world> tailer(q.world, {.directory = "log"});
+    perdure::basic_log_follower<test::disk_world> follower(*q.log, 1, "follower");
+    std::string const kind = GENERATE("consumer", "tailer", "follower");
+    bool const is_nested = GENERATE(false, true);
+    CAPTURE(kind, is_nested);
+    std::vector<position> seen, all(60);
+    std::iota(all.begin(), all.end(), 1);
+    int ticks = 0;
+    // A program may commit or release whenever its timer wins.
+    auto const on_tick = [&] {
+        ++ticks;
+        if (is_nested)
+            return;
+        if (kind == "follower") {
+            follower.release_read();
+            CHECK(follower.next_position() == seen.size() + 1);
+            follower.visit([](position, auto) { FAIL("a cancelled wait shows a record"); });
+        } else {
+            auto const& reader = kind == "tailer" ? tailer : *q.reader;
+            CHECK(reader.place().last == seen.size());
+            CHECK(reader.next_position() == seen.size() + 1);
+            CHECK(reader.records().empty());
+        }
+    };
+    auto const has_ended = test::spawn_racer(
+        q.io.get_executor(),
+        kind == "follower"
+            ? read_in_races(q, follower, is_nested, seen, on_tick)
+            : read_in_races(q, kind == "tailer" ? tailer : *q.reader, is_nested, seen, on_tick));
+    q.finish([](auto const&) {});
+    CHECK(*has_ended);
+    CHECK(seen == all);
+    CHECK(ticks > 5);
+}
+
+TEST_CASE("consumer: a program that only skips or commits gets each batch once", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    std::string const use = GENERATE("nothing", "place", "next_position", "commit");
+    CAPTURE(use);
+    asio::cancellation_signal signal;
+    auto const slot = use == "nothing" ? asio::cancellation_slot() : signal.slot();
+    for (position last = 1; last != 4; ++last) {
+        q.append(1);
+        REQUIRE(!q.finish(
+            [&](auto done) { q.reader->async_next(asio::bind_cancellation_slot(slot, done)); }));
+        if (use == "place")
+            CHECK(q.reader->place().last == last);
+        if (use == "next_position")
+            CHECK(q.reader->next_position() == last + 1);
+        if (use == "commit") {
+            REQUIRE(!q.finish([&](auto done) { q.reader->async_commit(done); }));
+            CHECK(q.status().committed == last);
+        }
+    }
+    CHECK(q.next() == errc::timed_out);
+}
+
+TEST_CASE("follower: records of a dropped wait end with a truncation, or a move", "[wal][sim]")
+{
+    queue q;
+    q.bytes = 10;
+    REQUIRE(!q.open());
+    q.append(5);
+    perdure::basic_log_follower<test::disk_world> follower(*q.log, 1, "follower");
+    asio::cancellation_signal signal;
+    auto const next = [&](auto done) {
+        follower.async_next(asio::bind_cancellation_slot(signal.slot(), done));
+    };
+    REQUIRE(!q.finish(next));
+    bool const is_cut = GENERATE(false, true);
+    if (is_cut)
+        REQUIRE(!q.finish([&](auto done) { q.log->async_truncate(2, done); }));
+    else
+        follower.resume_at(4);
+    REQUIRE(!q.finish(next));
+    std::vector<position> seen;
+    follower.visit([&](position at, auto) { seen.push_back(at); });
+    CHECK(seen == (is_cut ? std::vector<position>{1, 2} : std::vector<position>{4, 5}));
+}
+
+TEST_CASE("consumer: commits the place of `after`, once the log has confirmed it", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    q.append(20);
+    REQUIRE(!q.join());
+    auto const early = q.read(5);
+    q.reader->resume_at(20);
+    auto place = q.read(20);
+    std::string const kind = GENERATE("true", "other log", "beyond", "moved", "committed");
+    CAPTURE(kind);
+    place.log.low += kind == "other log" ? 1U : 0U;
+    place.last += kind == "beyond" ? 1U : 0U;
+    REQUIRE(!q.join(place));
+    CHECK(q.status().committed == 0);
+    if (kind == "moved")
+        q.reader->resume_at(3);
+    if (kind == "committed")
+        REQUIRE(!q.commit(early));
+    auto const ec = q.next();
+    CHECK((ec == errc::timed_out) == (kind == "true" || kind == "committed"));
+    position const expected = kind == "true" ? 20 : kind == "committed" ? 5 : 0;
+    CHECK(q.status().committed == expected);
+    CHECK(q.log->first_position() == expected + 1);
+}
+
+TEST_CASE("readers: wait for the log's directory, and do not create it", "[wal][sim]")
+{
+    queue q;
+    perdure::basic_log_tailer<test::disk_world> tailer(q.world, {.directory = "log"});
+    q.reader.emplace(q.world, perdure::log_consumer_options{"log", "mailer"});
+    asio::cancellation_signal signal;
+    std::optional<error_code> opened, tailed;
+    q.reader->async_open(
+        asio::bind_cancellation_slot(signal.slot(), [&](error_code ec) { opened = ec; }));
+    tailer.async_next([&](error_code ec) { tailed = ec; });
+    auto const pause = [&] { q.finish([](auto const&) {}, 1s); };
+    pause();
+    REQUIRE((!opened && !tailed));
+    CHECK(!q.disk.exists("log"));
+
+    std::string const ending = GENERATE("opened", "cancelled", "destroyed");
+    CAPTURE(ending);
+    if (ending == "cancelled")
+        signal.emit(asio::cancellation_type::total);
+    if (ending == "destroyed")
+        q.reader.reset();
+    REQUIRE(!q.open());
+    q.append(1);
+    pause();
+    REQUIRE(tailed == error_code());
+    CHECK(tailer.records().size() == 1);
+    REQUIRE(opened == (ending == "opened" ? error_code() : asio::error::operation_aborted));
+    if (ending == "opened")
+        CHECK(q.read(1).last == 1);
+    else
+        CHECK(!q.disk.exists("log/consumers/mailer.place"));
+}
 
 TEST_CASE("consumer: holds its records through restarts, and only those", "[wal][sim]")
 {
@@ -332,7 +512,7 @@ TEST_CASE("consumer: a commit takes no space, so it works on a full disk", "[wal
 TEST_CASE("consumer: a name has one owner, and bad input is refused", "[wal][sim]")
 {
     queue q;
-    CHECK(q.join() == boost::system::errc::no_such_file_or_directory);
+    q.reader.emplace(q.world, perdure::log_consumer_options{"log", "mailer"});
     CHECK(q.next() == errc::closed);
     CHECK(q.commit({}) == errc::closed);
     REQUIRE(!q.open());

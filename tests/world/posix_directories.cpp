@@ -300,5 +300,5 @@ TEST_CASE("posix_files: only the owner enters a new directory, until one chmod",
     ::umask(before);
     CHECK(!ec);
     CHECK(mode("parent/log") == perms(0750));
-    CHECK((mode("parent/log/later") & perms::group_read) != perms::none);
+    CHECK(mode("parent/log/later") == perms(0640));
 }

@@ -16,6 +16,8 @@
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/handover_queue.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -29,7 +31,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 namespace perdure {
@@ -160,8 +161,8 @@ public:
      *                                   socket's error if it can no longer be waited for (the
      *                                   detector tries again at its next timeout, at the latest
      *                                   after `pulse`).
-     *  @par Per-operation cancellation  terminal, partial, total: no event is lost, the next wait
-     *                                   gets it.
+     *  @par Per-operation cancellation  terminal, partial, total: until the handler runs. The next
+     *                                   wait gets the event, so `async_wait_event() || timer` loses none.
      *  @par Executor                    the handler's associated executor, else get_executor();
      *                                   never inline. Its work is tracked.
      *  @par Object lifetimes            *this may be destroyed; the wait completes with
@@ -170,13 +171,18 @@ public:
     template <asio::completion_token_for<void(error_code, peer_event)> Token = asio::deferred_t>
     [[nodiscard]] auto async_wait_event(Token&& token = {})
     {
-        return detail::ask_to_wait<std::monostate, peer_event>(
-            engine_.shared(),
-            [](engine& e, auto&& who) {
-                e.waiting.push(std::forward<decltype(who)>(who));
-                e.deliver();
-            },
-            std::forward<Token>(token));
+        using events = detail::handover_queue<peer_event>;
+        return asio::async_initiate<Token, void(error_code, peer_event)>(
+            detail::initiation(engine_.shared(),
+                               [](auto handler, std::shared_ptr<engine> const& shared) {
+                                   detail::start_wait<events::waiter_type>(
+                                       shared, events::claiming(std::move(handler)),
+                                       [](engine& e, auto&& who) {
+                                           e.waiting.push(std::forward<decltype(who)>(who));
+                                           e.deliver();
+                                       });
+                               }),
+            token);
     }
 
     /// Waits complete with `operation_aborted`. The detector goes on, and no event is lost.

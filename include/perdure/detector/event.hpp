@@ -28,7 +28,7 @@ enum class peer_status : std::uint8_t {
 /// What happened to a peer.
 enum class peer_change : std::uint8_t {
     up,        ///< First heard, or heard again after it was suspect or down. If it was up, its description has changed, or see peer_event::heard.
-    suspect,   ///< Silent past the deadline.
+    suspect,   ///< Silent past the deadline. For an event about the observer itself, see peer_event::heard.
     down,      ///< Silent for `down_after` longer, or left.
     restarted, ///< A later boot of the node was heard; the peer is up without its earlier state.
 };
@@ -138,6 +138,7 @@ struct peer_event {
     /** The peers that this node has heard, and that are not down. Seeds know no dead nodes, so only this shows which are missing.
      *
      *  A `heartbeats` that joins sets it in its first event after the `startup_grace`. If none is due, it repeats the `up` of a peer.
+     *  If no peer is up, it reports itself as `suspect`. That is the only event whose `node` is its `observer`, and no `up` follows.
      */
     std::optional<std::vector<node_id>> heard{};
     /// The peer's node_description::name, if it has one. Only `heartbeats` knows it.
@@ -149,6 +150,8 @@ struct peer_event {
 /// On one line, without a time. It shows the peer's name, or else its id.
 inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
 {
+    if (e.observer == e.node)
+        return out << "this node hears no peer after its startup grace";
     auto const milliseconds = [](std::chrono::nanoseconds d) {
         return std::chrono::duration<double, std::milli>(d).count();
     };

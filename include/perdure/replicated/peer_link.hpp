@@ -210,8 +210,8 @@ public:
      *  @par Completion signature        void(error_code, peer_message)
      *  @par Errors                      closed, after all earlier messages were fetched;
      *                                   asio::error::operation_aborted.
-     *  @par Per-operation cancellation  terminal, partial, total: no message is lost, the next call
-     *                                   gets it.
+     *  @par Per-operation cancellation  terminal, partial, total: until the handler runs. The next
+     *                                   call gets the message, so `async_receive() || timer` loses none.
      *  @par Executor                    the handler's associated executor, else get_executor();
      *                                   never inline.
      */

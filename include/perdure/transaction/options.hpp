@@ -120,7 +120,7 @@ struct transaction_report {
     std::size_t untold = 0;
     durable_report storage{}; ///< The recovery of the decision log, when it was opened.
     /// As transaction_result::contradicted, with one entry for each prepared change. It includes
-    /// those that were found in the background since the last report.
+    /// those that were found in the background since the last report, and those of cancelled waits.
     std::vector<std::string> contradicted{};
     /// The keys of prepared changes that are newer than the decision log, because that was restored
     /// from a backup. They stay in doubt until you decide them by hand.

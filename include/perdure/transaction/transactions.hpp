@@ -17,6 +17,8 @@
 #include <perdure/transaction/participant.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/cancellation_relay.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -100,9 +102,8 @@ public:
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
     {
-        return detail::ask<transaction_report>(
-            engine_, [](engine& e, auto who) { e.open(std::move(who)); },
-            std::forward<Token>(token));
+        return ask<transaction_report>([](engine& e, auto who) { e.open(std::move(who)); },
+                                       std::forward<Token>(token));
     }
 
     /** Makes all these changes or none. The changes of one participant are made in their order.
@@ -157,8 +158,7 @@ public:
     [[nodiscard]] auto async_commit(std::string id, std::vector<transaction_part> parts,
                                     Token&& token = {})
     {
-        return detail::ask<transaction_result>(
-            engine_,
+        return ask<transaction_result>(
             [id = std::move(id), parts = std::move(parts)](engine& e, auto who) mutable {
                 e.commit(std::move(id), std::move(parts), std::move(who));
             },
@@ -180,9 +180,8 @@ public:
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
     [[nodiscard]] auto async_settle(Token&& token = {})
     {
-        return detail::ask<transaction_report>(
-            engine_, [](engine& e, auto who) { e.settle(std::move(who)); },
-            std::forward<Token>(token));
+        return ask<transaction_report>([](engine& e, auto const& who) { e.settle(who); },
+                                       std::forward<Token>(token));
     }
 
     /** Declares that a participant's earlier disk is gone for good, and settles with the disk that
@@ -200,8 +199,7 @@ public:
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
     [[nodiscard]] auto async_accept_disk(std::string participant, Token&& token = {})
     {
-        return detail::ask<transaction_report>(
-            engine_,
+        return ask<transaction_report>(
             [name = std::move(participant)](engine& e, auto who) {
                 e.accept_disk(name, std::move(who));
             },
@@ -243,6 +241,28 @@ protected:
     std::shared_ptr<engine> const& inside() const noexcept { return engine_; }
 
 private:
+    // A contradiction is reported once, so the next report repeats those of a result that may be dropped.
+    template <class Result, class F, class Token>
+    auto ask(F f, Token&& token)
+    {
+        auto const start = [](auto handler, std::shared_ptr<engine> const& e, F call) {
+            auto arrive = [weak = std::weak_ptr(e),
+                           home = e->executor()](auto&& h, detail::caller_interest interest,
+                                                 error_code ec, Result&& r) {
+                if (interest == detail::caller_interest::withdrawn && !r.contradicted.empty())
+                    detail::dispatch_to(home, [weak, names = r.contradicted] {
+                        if (auto const alive = weak.lock())
+                            alive->report_again(names);
+                    });
+                std::forward<decltype(h)>(h)(error_code(ec), std::move(r));
+            };
+            detail::ask<Result>(e, std::move(call),
+                                detail::with_interest(std::move(handler), std::move(arrive)));
+        };
+        return asio::async_initiate<Token, void(error_code, Result)>(
+            detail::initiation(engine_.shared(), start), token, std::move(f));
+    }
+
     static std::shared_ptr<engine> make(detail::any_world const& world,
                                         transaction_options const& options)
     {

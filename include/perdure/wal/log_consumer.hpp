@@ -19,12 +19,12 @@ namespace perdure {
 
 /// Which log a basic_log_consumer reads, and under which name.
 struct log_consumer_options {
-    /// The log's wal_options::directory. It must exist; if it has no log yet, the consumer waits for one.
+    /// The log's wal_options::directory. If it is missing or has no log yet, the consumer waits for one.
     std::string directory{};
     /// 1 to 64 of a-z, 0-9, '_' and '-'. Each name has its own place, and gets every record.
     std::string name{};
     /// A place that you have stored in your own transaction. It wins over the committed one, which
-    /// then only decides what the log may delete.
+    /// then only decides what the log may delete. async_next() commits it, once the log has confirmed it.
     std::optional<reader_place> after{};
     std::chrono::milliseconds poll_interval{10}; ///< As in log_tailer_options.
     log_packing packing{};                       ///< As in log_tailer_options.
@@ -65,6 +65,7 @@ inline void validate(log_consumer_options const& o)
  */
 template <class World>
 class basic_log_consumer : public basic_log_tailer<World> {
+    using core = typename basic_log_tailer<World>::core;
     using place_file = detail::consumer_file<detail::any_files>;
 
 public:
@@ -81,6 +82,7 @@ public:
 
     /** Takes the name, and finds its place. A new name begins with the oldest record in the files.
      *
+     *  It waits until the log's directory exists, and prints a line to standard error after 5 s.
      *  The first async_next() compares the place with the log. Before the opening, it fails with closed.
      *
      *  @par Completion signature        void(error_code)
@@ -88,26 +90,21 @@ public:
      *                                   place is damaged. already_open, unsupported_version, the
      *                                   system's, or for a new name no_space and those of async_next().
      *                                   You may try again.
-     *  @par Per-operation cancellation  terminal, partial, total: before it has begun.
+     *  @par Per-operation cancellation  terminal, partial, total: until it has found the directory.
      *  @par Executor                    the handler's associated executor, else get_executor().
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
     {
-        return this->me_->world.async_file_job(
-            [me = this->me_.shared(), shared = file_, name = name_,
-             after = after_](detail::any_files& files, error_code& ec) mutable {
-                auto const file = std::exchange(shared, {});
-                if (file->is_open()) {
-                    ec = errc::already_open;
-                    return;
-                }
-                open(files, me->tail, *file, name, after, ec);
-                me->may_read = !ec;
-                if (ec)
-                    file->close();
-            },
-            std::forward<Token>(token));
+        return asio::async_initiate<Token, void(error_code)>(
+            detail::initiation(this->me_.shared(),
+                               [](auto handler, std::shared_ptr<core> me, request wanted) {
+                                   auto ex = me->executor_of(handler);
+                                   opening<decltype(handler)>{
+                                       {std::move(me), std::move(handler), std::move(ex)},
+                                       std::move(wanted)}();
+                               }),
+            token, request{file_, name_, after_});
     }
 
     /** Stores a place durably, and lets the log delete the records up to it. It needs no disk space,
@@ -149,9 +146,72 @@ private:
         return {o.directory, std::nullopt, o.poll_interval, o.packing, o.type, o.after};
     }
 
-    static void open(detail::any_files& files, detail::log_tail& tail, place_file& file,
-                     std::string const& name, std::optional<reader_place> const& after,
+    struct request {
+        std::weak_ptr<place_file> file;
+        std::string name;
+        std::optional<reader_place> after;
+    };
+
+    // Opens the consumer, and tries again after a pause while the directory is missing.
+    template <class Handler>
+    struct opening : detail::log_operation<core, Handler> {
+        using detail::log_operation<core, Handler>::me;
+        request wanted;
+
+        // The beginning, or the end of a pause.
+        void operator()(error_code const& paused = {})
+        {
+            if (paused)
+                return this->finish(paused);
+            auto& c = *me; // This operation owns it, and outlives the job.
+            auto job = [&c, shared = wanted.file.lock(), wanted = wanted](detail::any_files& files,
+                                                                          error_code& ec) mutable {
+                auto const file = std::exchange(shared, {});
+                if (!file)
+                    ec = asio::error::operation_aborted;
+                else if (file->is_open())
+                    ec = errc::already_open;
+                else if (c.find_directory(files))
+                    open(files, c, *file, wanted, ec);
+                return c.has_directory;
+            };
+            c.world.async_file_job(std::move(job), std::move(*this));
+        }
+        void operator()(error_code ec, bool has_directory)
+        {
+            if (!has_directory)
+                ec = this->unless_cancelled(ec);
+            if (ec || has_directory)
+                return this->finish(ec);
+            auto& c = *me;
+            c.report_absence();
+            c.timer.expires_after(c.poll_interval);
+            c.timer.async_wait(std::move(*this));
+        }
+    };
+
+    static void open(detail::any_files& files, core& c, place_file& file, request const& wanted,
                      error_code& ec)
+    {
+        take_name(files, c.tail, file, wanted.name, wanted.after, ec);
+        c.may_read = !ec;
+        if (ec)
+            return file.close();
+        if (wanted.after != c.tail.place() || wanted.after->last <= file.place().last)
+            return;
+        // The program commits only after a record, but on a full volume no record comes before the
+        // log may delete some. An unconfirmed place might free records that nobody has read.
+        c.on_confirmed = [weak = wanted.file, after = *wanted.after, stored = file.place()] {
+            error_code failed;
+            if (auto const f = weak.lock(); f && f->place() == stored)
+                f->commit(after, failed);
+            return !failed;
+        };
+    }
+
+    static void take_name(detail::any_files& files, detail::log_tail& tail, place_file& file,
+                          std::string const& name, std::optional<reader_place> const& after,
+                          error_code& ec)
     {
         auto const& directory = tail.directory();
         std::optional<reader_place> oldest;

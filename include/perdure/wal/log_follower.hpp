@@ -10,6 +10,7 @@
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/read/batch_offer.hpp>
 #include <perdure/wal/detail/read/earlier_damage.hpp>
 #include <perdure/wal/detail/read/follower_errors.hpp>
 #include <perdure/wal/detail/read/log_operation.hpp>
@@ -72,6 +73,8 @@ public:
 
     /** Completes when there are records behind those that were read; visit() passes them.
      *
+     *  A race such as `async_next() || timer` loses no records; see basic_log_tailer::async_next.
+     *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      log_truncated: something that this follower read was cut off
      *                                   the log; see cut_at() and resume_at(). position_out_of_range: its
@@ -79,8 +82,7 @@ public:
      *                                   positions, and resume_at() chooses another. closed or log_failed,
      *                                   once everything durable was read. acknowledged_data_lost, or
      *                                   the system's: the follower can be asked again.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
-     *                                   Nothing is lost: the next call reads the same records.
+     *  @par Per-operation cancellation  terminal, partial, total: until the handler runs. The position stays.
      *  @par Executor                    the handler's associated executor, else get_executor().
      *  Precondition: no other call is under way.
      */
@@ -95,8 +97,10 @@ public:
                     me->busy = true;
                     auto ex = basic_wal<World>::executor_of(handler, *me->log);
                     auto const pump = me->log->executor();
+                    auto offering = detail::batch_offer::begin(
+                        me->offer, {}, me->reader.next_position(), std::move(handler));
                     asio::post(pump,
-                               step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
+                               step<decltype(offering)>{{me, std::move(offering), std::move(ex)}});
                 }),
             token);
     }
@@ -108,11 +112,12 @@ public:
     template <class F>
     void visit(F&& f) const
     {
-        me_->reader.visit(std::forward<F>(f));
+        if (me_->offer->shows_records())
+            me_->reader.visit(std::forward<F>(f));
     }
 
     /// Behind the last record that was read.
-    position next_position() const { return me_->reader.next_position(); }
+    position next_position() const { return me_->offer->shown_next(me_->reader.next_position()); }
 
     /// What was read so far is not needed again: a trim may take it.
     void release_read() { me_->hold.move_to(next_position()); }
@@ -128,6 +133,7 @@ public:
     void resume_at(position p)
     {
         me_->reader = detail::log_reader({}, p, me_->view.packing());
+        me_->offer->forget();
         me_->cuts = me_->view.cuts();
         me_->hold.move_to(p);
         me_->is_holding = me_->is_holding && p >= me_->log->front() && p <= me_->log->next();
@@ -138,12 +144,13 @@ private:
         std::shared_ptr<detail::log_engine> log;
         detail::log_view<detail::any_world> view{*log};
         detail::log_reader reader;
+        std::shared_ptr<detail::batch_offer> offer = std::make_shared<detail::batch_offer>();
         basic_log_hold<World> hold;
         std::string who;
         bool is_holding = false; // The hold has been at the reader's position.
         std::size_t cuts;
         position cut_at = 0;
-        position read_from = 0; // Where the read began that is under way.
+        position read_from = 0; // Where the last read began.
         bool busy = false;
         bool stopped = false;
 
@@ -183,6 +190,16 @@ private:
             return ec ? detail::beyond_end_error(log->directory(), next, log->next()) : ec;
         }
 
+        // After a cut, the last read may have missed a file, or read what was cut off.
+        bool undo_read_if_cut()
+        {
+            if (cuts == view.cuts())
+                return false;
+            reader = detail::log_reader({}, read_from, view.packing());
+            offer->forget();
+            return true;
+        }
+
         // Makes the reader see what is durable now. False if what it read was cut off.
         bool refresh()
         {
@@ -211,6 +228,8 @@ private:
         void operator()(error_code ec = {})
         {
             ec = this->unless_cancelled(ec);
+            if (!ec && me->offer->is_withheld() && !me->undo_read_if_cut())
+                return this->finish(ec);
             if (!ec)
                 ec = me->take_hold();
             if (ec)
@@ -236,12 +255,9 @@ private:
         void operator()(error_code ec, bool found)
         {
             ec = this->unless_stopped(ec);
-            // The read waited behind a cut: it may have missed a file, or read what was cut off.
-            if (ec != asio::error::operation_aborted && me->cuts != me->view.cuts()) {
-                me->reader = detail::log_reader({}, me->read_from, me->view.packing());
+            if (ec != asio::error::operation_aborted && me->undo_read_if_cut())
                 return (*this)(error_code());
-            }
-            if (!found) // Records win over a cancellation, because the reader has moved past them.
+            if (!found) // The reader has moved past any records, so the offer must learn of them.
                 ec = this->unless_cancelled(ec);
             if (ec || found)
                 return this->finish(ec);

@@ -10,6 +10,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/read/batch_offer.hpp>
 #include <perdure/wal/detail/read/log_operation.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
 #include <perdure/wal/detail/read/read_pace.hpp>
@@ -18,6 +19,7 @@
 #include <perdure/world/detail/file_watch.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 
 #include <boost/asio/post.hpp>
 #include <boost/assert.hpp>
@@ -27,6 +29,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -38,7 +41,7 @@ namespace perdure {
 
 /// Which log a basic_log_tailer follows, and from where.
 struct log_tailer_options {
-    /// The log's wal_options::directory. It must exist; if it has no log yet, the tailer waits for one.
+    /// The log's wal_options::directory. If it is missing or has no log yet, the tailer waits for one.
     std::string directory{};
     /// The first position to read, at least 1, in whichever log is there. To resume, use `after`.
     /// With neither, it is the oldest position that is still in the files.
@@ -110,6 +113,10 @@ public:
     /** Completes when there are records after those that were read; visit() passes them. It waits
      *  even if the log is closed, because its writer may come back.
      *
+     *  A race such as `async_next() || timer` loses no records. A cancelled wait leaves records() empty
+     *  and place() unchanged. If a wait with a cancellation slot succeeds, the next one repeats its
+     *  records, unless you have asked for them, for place() or for next_position(), or have committed.
+     *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      position_out_of_range: the next records were trimmed, see
      *                                   first_position(); or the position is beyond the log's end.
@@ -119,7 +126,7 @@ public:
      *                                   damaged. wrong_log: another log or a restored copy is there.
      *                                   wrong_type, wrong_key, codec_missing, unsupported_version, or
      *                                   the system's. No error moves the position, so you may ask again.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
+     *  @par Per-operation cancellation  terminal, partial, total: until the handler runs.
      *  @par Executor                    the handler's associated executor, else get_executor().
      *  Precondition: no other call is under way.
      */
@@ -132,11 +139,12 @@ public:
                                    BOOST_ASSERT(!me->busy && "one wait at a time");
                                    me->busy = true;
                                    auto const home = me->executor();
-                                   asio::any_io_executor ex =
-                                       asio::get_associated_executor(handler, home);
-                                   ex = asio::prefer(ex, asio::execution::outstanding_work.tracked);
-                                   asio::post(home, step<decltype(handler)>{
-                                                        {me, std::move(handler), std::move(ex)}});
+                                   auto ex = me->executor_of(handler);
+                                   auto offering = detail::batch_offer::begin(
+                                       me->offer, me->tail.place(), me->tail.next_position(),
+                                       std::move(handler));
+                                   asio::post(home, step<decltype(offering)>{
+                                                        {me, std::move(offering), std::move(ex)}});
                                }),
             token);
     }
@@ -150,6 +158,8 @@ public:
     template <class F>
     void visit(F&& f) const
     {
+        if (!me_->offer->shows_records())
+            return;
         me_->tail.visit(
             [&](position p, std::span<std::byte const> record, [[maybe_unused]] auto const& group) {
                 if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
@@ -162,6 +172,8 @@ public:
     std::vector<delivered_record> records() const
     {
         std::vector<delivered_record> all;
+        if (!me_->offer->shows_records())
+            return all;
         auto const& tail = me_->tail;
         tail.visit([&](position p, std::span<std::byte const> bytes, auto const& group) {
             all.push_back({p, bytes, group.seal.written_ms, tail.place_after(p, bytes, group)});
@@ -170,9 +182,9 @@ public:
     }
 
     /// The place after the last record that was read. Store it to resume after a restart.
-    reader_place place() const { return me_->tail.place(); }
+    reader_place place() const { return me_->offer->shown_place(me_->tail.place()); }
     /// The position after the last record that was read.
-    position next_position() const { return me_->tail.next_position(); }
+    position next_position() const { return me_->offer->shown_next(me_->tail.next_position()); }
     /// Does nothing, because a tailer holds nothing. Code for a basic_log_follower calls it.
     void release_read() {}
     /// After position_out_of_range for trimmed records: the oldest position that can still be read.
@@ -184,6 +196,8 @@ public:
     void resume_at(position p)
     {
         me_->tail.resume_at(p);
+        me_->offer->forget();
+        me_->on_confirmed = nullptr;
         me_->pace = detail::read_pace(me_->poll_interval); // Old records do not make a log busy.
     }
 
@@ -195,9 +209,14 @@ private:
         detail::any_world::timer timer{world};
         detail::file_watch<World> watch{world.get_executor()};
         detail::log_tail tail;
+        std::shared_ptr<detail::batch_offer> offer = std::make_shared<detail::batch_offer>();
+        // Reads call it once the log has confirmed the first place, until it returns true.
+        std::function<bool()> on_confirmed;
         std::chrono::milliseconds poll_interval;
         detail::read_pace pace{poll_interval};
         bool may_read = true; // Only file jobs use it, once a consumer's constructor has ended.
+        bool has_directory = false; // It was there once, so its absence is an error from then on.
+        std::optional<time_point> report_absence_at;
         bool has_caught_up = false;
         bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();
@@ -220,8 +239,36 @@ private:
 
         bool read(detail::any_files& files, bool is_thorough, error_code& ec)
         {
+            bool const found = find_records(files, is_thorough, ec);
+            if (!ec && on_confirmed && tail.is_place_confirmed() && on_confirmed())
+                on_confirmed = nullptr;
+            return found;
+        }
+        bool find_directory(detail::any_files& files)
+        {
+            if (error_code ec; !has_directory) {
+                files.list(tail.directory(), ec);
+                has_directory = ec != boost::system::errc::no_such_file_or_directory;
+            }
+            return has_directory;
+        }
+        // The writer may start later, but the name may also be wrong.
+        void report_absence()
+        {
+            if (!report_absence_at)
+                report_absence_at = detail::after(world.now(), std::chrono::seconds(5));
+            if (world.now() < *report_absence_at || !detail::prints_problems(world))
+                return;
+            report_absence_at = (time_point::max)();
+            detail::print_problem("log '" + tail.directory() + '\'',
+                                  "the directory does not exist; a reader waits for it");
+        }
+        bool find_records(detail::any_files& files, bool is_thorough, error_code& ec)
+        {
             if (!may_read)
                 ec = errc::closed;
+            else if (!find_directory(files))
+                return false;
             else if (is_thorough && detail::is_unmerged(files, tail.directory(), tail.packing()))
                 ec = detail::unmerged_error(tail.directory());
             if (ec)
@@ -243,6 +290,11 @@ private:
         }
 
         asio::any_io_executor executor() const noexcept { return world.get_executor(); }
+        asio::any_io_executor executor_of(auto const& handler) const
+        {
+            asio::any_io_executor const ex = asio::get_associated_executor(handler, executor());
+            return asio::prefer(ex, asio::execution::outstanding_work.tracked);
+        }
         void abandon()
         {
             stopped = true;
@@ -261,7 +313,7 @@ private:
         {
             me->watch.cancel();
             ec = this->unless_cancelled(ec == asio::error::operation_aborted ? error_code() : ec);
-            if (ec)
+            if (ec || me->offer->is_withheld())
                 return this->finish(ec);
             auto& c = *me;
             auto const now = c.world.now();
@@ -279,7 +331,7 @@ private:
             };
             c.world.async_file_job(std::move(job), std::move(*this));
         }
-        // The end of a read. Records win over a cancellation, because the tail has moved past them.
+        // The end of a read. The tail has moved past any records, so the offer must learn of them.
         void operator()(error_code ec, bool found)
         {
             ec = found ? this->unless_stopped(ec) : this->unless_cancelled(ec);
@@ -290,6 +342,10 @@ private:
             if (ec || found)
                 return this->finish(ec);
             auto& c = *me;
+            if (!c.has_directory) {
+                c.next_thorough_look = (time_point::min)();
+                c.report_absence();
+            }
             // The first pauses stay short, because an older writer notes only its last sync.
             auto const longest = std::chrono::milliseconds(c.is_watched ? 1000 : 0);
             pause = (std::max)(c.poll_interval, (std::min)(2 * pause, longest));

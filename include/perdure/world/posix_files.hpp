@@ -528,8 +528,9 @@ private:
 
     file open_with(std::string const& path, int flags, error_code& ec)
     {
+        // An installer may have prepared a directory that all users can enter.
         int const descriptor =
-            detail::uninterrupted([&] { return calls_.open(path.c_str(), flags, 0666); });
+            detail::uninterrupted([&] { return calls_.open(path.c_str(), flags, 0640); });
         return detail::report(descriptor, ec) ? file(calls_, descriptor) : file();
     }
 

@@ -501,6 +501,44 @@ TEST_CASE("coordination: a late renewal does not bring back a lost lock", "[repl
     CHECK(again->value.held());
 }
 
+TEST_CASE("coordination: a dropped lock is free, and a dropped watch hides no change",
+          "[replicated][sim]")
+{
+    group g(1);
+    g.set(1, "x", "");
+    bool const is_late = GENERATE(false, true); // The result is on its way when the timer wins.
+    CAPTURE(is_late);
+    asio::cancellation_signal of_lock, of_watch;
+    int dropped = 0;
+    auto const drop = [&](auto& signal) {
+        return asio::bind_cancellation_slot(signal.slot(), [&](error_code ec, auto const&) {
+            CHECK(!ec == is_late);
+            ++dropped;
+        });
+    };
+    std::optional<coordinated_values> seen;
+    auto const watch = [&](std::uint64_t after) {
+        seen.reset();
+        g.at(1).async_watch("x", after, [&](error_code, coordinated_values v) { seen = v; });
+        REQUIRE(g.run_until([&] { return seen.has_value(); }, 10s));
+    };
+    watch(0);
+    g.at(1).async_lock("report", 60s, drop(of_lock));
+    g.at(1).async_watch("x", seen->revision, drop(of_watch));
+    if (!is_late) {
+        of_lock.emit(asio::cancellation_type::total);
+        of_watch.emit(asio::cancellation_type::total);
+    }
+    g.set(2, "x", "changed");
+    REQUIRE(g.run_until([&] { return dropped == 2; }, 10s));
+
+    watch(seen->revision);
+    CHECK(seen->values.at(0).value == "changed");
+    auto const second = g.lock(2, "report", 60s);
+    REQUIRE(g.ends(second, 20s));
+    CHECK(second->value.held());
+}
+
 TEST_CASE("coordination: a close during a lock request leaves the lock free", "[replicated][sim]")
 {
     // The close may come at any event between the request and its result.

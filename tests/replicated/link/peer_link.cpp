@@ -2,8 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "replicated/link/linked_peers.hpp"
+#include "replicated/link/pair_of_peers.hpp"
 #include "support/driver_contract.hpp"
 #include "support/named_streams.hpp"
+#include "support/race.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/replicated/detail/link/peer_outbox.hpp>
 
@@ -327,6 +329,32 @@ TEST_CASE("peer_link: a peer that was started anew takes the place of the one th
     CHECK(!g[1].try_send(2, "again"));
     g.c.run_for(100ms);
     CHECK(g.read(2) == texts{"1 again"});
+}
+
+TEST_CASE("peer_link: a race with a timer loses no message, and keeps their order",
+          "[replicated][asio]")
+{
+    pair_of_peers p(nullptr, nullptr);
+    REQUIRE(p.run_until([&] { return p.connected(); }));
+    texts sent, seen;
+    for (int i = 0; i != 100; ++i)
+        REQUIRE(!p.two->try_send(1, sent.emplace_back(std::to_string(i))));
+    int ticks = 0; // Those that win against a message which has arrived.
+    auto const receive = [&]() -> asio::awaitable<void> {
+        using asio::experimental::awaitable_operators::operator||;
+        for (int round = 0; seen.empty() || seen.back() != sent.back(); ++round) {
+            auto const first =
+                co_await (test::after_turns(round % 3) || p.one.async_receive(asio::use_awaitable));
+            if (first.index() == 1)
+                seen.emplace_back(perdure::as_text(std::get<1>(first).bytes));
+            else if (peer_message m; !seen.empty() && ++ticks % 2 == 0 && p.one.try_receive(m))
+                seen.emplace_back(perdure::as_text(m.bytes));
+        }
+    };
+    auto const has_ended = test::spawn_racer(p.io.get_executor(), receive());
+    CHECK(p.run_until([&] { return *has_ended; }));
+    CHECK(seen == sent);
+    CHECK(ticks > 5);
 }
 
 TEST_CASE("peer_link: a reader who does not read costs bounded memory, and loses nothing",

@@ -14,7 +14,7 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/call_target.hpp>
-#include <perdure/world/waiter_queue.hpp>
+#include <perdure/world/detail/handover_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/ip/udp.hpp>
@@ -50,8 +50,8 @@ struct engine_client {
  */
 class detector_engine : public call_target {
 public:
-    detector_engine(asio::any_io_executor executor, std::unique_ptr<detector_protocol> p)
-        : protocol(std::move(p)), waiting(std::move(executor))
+    detector_engine(asio::any_io_executor const& executor, std::unique_ptr<detector_protocol> p)
+        : protocol(std::move(p)), waiting(executor)
     {
     }
     virtual ~detector_engine() = default;
@@ -89,7 +89,7 @@ public:
         protocol;                    ///< A direct_core, unless a roster's constructor replaces it.
     std::optional<node_id> own_node; ///< A roster sets these two.
     std::optional<time_point> heard_due_at; ///< From then on, one event must list the heard peers.
-    waiter_queue<void(error_code, peer_event)> waiting;
+    handover_queue<peer_event> waiting;
 };
 
 template <class World>

@@ -13,11 +13,13 @@
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/transaction/participant.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/post.hpp>
 
+#include <algorithm>
 #include <any>
 #include <cstdint>
 #include <functional>
@@ -155,6 +157,22 @@ public:
     std::vector<std::string> take_unreported() { return std::exchange(unreported_, {}); }
     /// For a callback of decide() that puts its contradiction into a result.
     void mark_reported() { unreported_.pop_back(); }
+    /// For a result or report whose wait was cancelled. Several waits may have shared it, so it counts once.
+    void report_again(std::vector<std::string> names)
+    {
+        for (auto const& name : unreported_)
+            if (auto const same = std::ranges::find(names, name); same != names.end())
+                names.erase(same);
+        unreported_.insert(unreported_.end(), names.begin(), names.end());
+    }
+    /// Completes a wait for a transaction_result or a transaction_report, if it has not been cancelled.
+    template <class Result>
+    void hand_over(waiting<Result> const& who, error_code ec, Result const& result)
+    {
+        if (who->empty())
+            report_again(result.contradicted);
+        who->complete_all(ec, result);
+    }
 
 private:
     struct link {

@@ -70,6 +70,11 @@ public:
 
     void add(std::string const& name, transaction_participant& p) { participants_->add(name, p); }
 
+    void report_again(std::vector<std::string> const& contradicted)
+    {
+        participants_->report_again(contradicted);
+    }
+
     void open(waiting<transaction_report> const& who)
     {
         if (auto const ec = life_.begin_opening())
@@ -100,8 +105,8 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        settle_and_report([who](error_code ec, transaction_report const& report) {
-            who->complete_all(ec, report);
+        settle_and_report([this, who](error_code ec, transaction_report const& report) {
+            participants_->hand_over(who, ec, report);
         });
     }
 
@@ -121,7 +126,7 @@ public:
             participants_->accept_disk(name, true);
             settle_and_report([this, name, who](error_code end, transaction_report const& r) {
                 participants_->accept_disk(name, false);
-                who->complete_all(end, r);
+                participants_->hand_over(who, end, r);
             });
         });
     }
@@ -221,7 +226,7 @@ private:
                               error_code ec, transaction_report const& report) {
             // A failed opening holds nothing, so that a new object can open the directory.
             if (ec != errc::log_failed || !log_open_ || life_.begin_closing())
-                return who->complete_all(ec, report);
+                return participants_->hand_over(who, ec, report);
             close_log(ec, [who, ec, report] { who->complete_all(ec, report); });
         });
     }

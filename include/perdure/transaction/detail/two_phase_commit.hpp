@@ -741,7 +741,7 @@ private:
         t->result.committed = t->result.committed && !is_reused;
         t->result.aborted = !ec && !is_reused && !t->result.committed;
         ++(t->result.committed ? counters_.committed : ec ? counters_.unknown : counters_.aborted);
-        t->who->complete_all(is_reused ? reused_id() : ec, t->result);
+        participants_->hand_over(t->who, is_reused ? reused_id() : ec, t->result);
         running_.erase(t->id);
         for (auto& next : std::exchange(t->next_calls, {}))
             if (log_)

@@ -118,7 +118,7 @@ public:
     std::vector<std::string> warnings() const override { return warnings_; }
     std::string const& refused_sql() const noexcept override { return refused_sql_; }
 
-    void open(any_files const&, std::string const& directory, bool is_new) override
+    void open(any_files const& files, std::string const& directory, bool is_new) override
     {
         if (!thread_errors::hears_log())
             fail(SQLITE_MISUSE, "perdure does not get SQLite's error log; set SQLITE_CONFIG_LOG to "
@@ -129,6 +129,10 @@ public:
         path_ = std::filesystem::absolute(directory).string() + '/' + file_name;
         if (!is_new && !std::filesystem::exists(path_))
             fail(SQLITE_NOTADB, directory + " has files, but no " + file_name);
+        // SQLite would let all users read the file. It gives the same mode to its other files, and
+        // reports a failure below.
+        if (error_code ignored; is_new)
+            any_files(files).open(path_, open_mode::create_new, ignored);
         if (!disk_)
             disk_ = std::make_unique<disk_watch>();
         retired_.reserve();

@@ -11,6 +11,7 @@
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/world/detail/any_world.hpp>
+#include <perdure/world/detail/handover_queue.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/error.hpp>
@@ -20,6 +21,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -107,16 +109,16 @@ public:
 
     bool try_receive(peer_message& to)
     {
-        if (unread_.empty())
-            return false;
-        to = take();
-        return true;
+        auto message = receivers_.poll([this] { return take(); });
+        if (message)
+            to = std::move(*message);
+        return message.has_value();
     }
 
     template <class Handler>
     void receive(Handler&& handler)
     {
-        receivers_.push(std::forward<Handler>(handler));
+        receivers_.push(handover_queue<peer_message>::claiming(std::forward<Handler>(handler)));
         deliver();
     }
 
@@ -165,14 +167,15 @@ private:
 
     void deliver()
     {
-        while (!receivers_.empty() && !unread_.empty())
-            receivers_.complete_front(error_code(), take());
+        receivers_.deliver([this] { return take(); });
         if (ended_by_)
-            receivers_.complete_all(ended_by_, peer_message());
+            receivers_.fail_all(ended_by_);
     }
 
-    peer_message take()
+    std::optional<peer_message> take()
     {
+        if (unread_.empty())
+            return std::nullopt;
         auto first = std::move(unread_.front());
         unread_.pop_front();
         unread_bytes_ -= cost(first);
@@ -190,7 +193,7 @@ private:
     sender_queue immediate_; ///< Completes the senders that need not wait.
     std::deque<peer_message> unread_;
     std::size_t unread_bytes_ = 0;
-    waiter_queue<void(error_code, peer_message)> receivers_;
+    handover_queue<peer_message> receivers_;
     waiter_queue<void(error_code)> closers_;
     bool closing_ = false;
     error_code ended_by_; ///< The error that later receives and closes get.

@@ -78,7 +78,7 @@ public:
         for (int n = 1;;) {
             std::string name = path_ + ".tmp-" + std::to_string(n);
             lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
-                           exists_ ? S_IRUSR | S_IWUSR : 0666);
+                           exists_ ? S_IRUSR | S_IWUSR : 0640);
             if (lock_ >= 0) {
                 // Another process may have mistaken it for a leftover and removed it before this
                 // lock.

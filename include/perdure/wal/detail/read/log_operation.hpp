@@ -8,43 +8,20 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/error.hpp>
+#include <perdure/world/detail/cancellation_relay.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/append.hpp>
 #include <boost/asio/associated_allocator.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
-#include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 
-#include <atomic>
 #include <memory>
 #include <utility>
 
 namespace perdure::detail {
-
-/// Passes a caller's cancellation on to the current step of an operation, and remembers it. A running
-/// job cannot be cancelled, and no step listens between two steps.
-struct cancellation_relay {
-    asio::cancellation_signal to_step;
-    std::atomic<bool> is_cancelled = false;
-
-    /// Null if the slot is not connected.
-    static std::shared_ptr<cancellation_relay> listen(auto slot)
-    {
-        if (!slot.is_connected())
-            return nullptr;
-        auto relay = std::make_shared<cancellation_relay>();
-        slot.assign([weak = std::weak_ptr(relay)](asio::cancellation_type type) {
-            if (auto const self = weak.lock(); self && type != asio::cancellation_type::none) {
-                self->is_cancelled = true;
-                self->to_step.emit(type);
-            }
-        });
-        return relay;
-    }
-};
 
 /** An operation of somebody who reads a log beside it, in several steps: each runs on the log's executor, with
  *  the handler's allocator, and the handler on its own.

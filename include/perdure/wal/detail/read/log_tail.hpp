@@ -148,6 +148,11 @@ public:
     {
         return head_ && head_->is_at_end() && next_position() > head_->proven().last;
     }
+    /// After an advance() without an error: whether the log has the place, and has proven it durable.
+    bool is_place_confirmed() const noexcept
+    {
+        return head_ && place_.last <= head_->proven().last;
+    }
     /// Lets advance() read eight times as much. A slow consumer would commit too seldom with that.
     void set_large_reads(bool on) noexcept { piece_bytes_ = (on ? 8 : 1) * head_scan::usual_piece; }
 
