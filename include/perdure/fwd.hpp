@@ -55,6 +55,7 @@ template <class World = system_world>
 class basic_log_scrubber;
 template <class World = system_world>
 class basic_snapshot_store;
+struct member_access;
 template <class Command>
 struct archive_command_codec;
 template <class State, class Command, class World = system_world,

@@ -12,6 +12,7 @@
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/file.hpp>
+#include <perdure/snapshot/member_access.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/options.hpp>

@@ -298,6 +298,9 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
             run();
             CHECK(loads == fits);
             CHECK((events == std::vector{perdure::durable_event_kind::trial_skipped}));
+            auto const problems = state.problems();
+            CHECK(std::ranges::count(problems, perdure::problem_kind::snapshot_unproven,
+                                     &perdure::health_problem::kind) == 1 - fits);
         }
         state.async_close(succeeds);
         run();
@@ -327,6 +330,7 @@ TEST_CASE("large states: each snapshot is tried, unless trials are off or it is 
     boost::asio::io_context io;
     perdure::durable_options o{.directory = "d", .trials = {.every = 0}}; // As in docs/state.md.
     o.log.idle_seal_after = {};
+    static_assert(perdure::trial_options().bytes_max == UINT64_MAX); // Only memory limits a trial.
     bool const is_off = GENERATE(false, true);
     if (!is_off)
         o.trials = {};

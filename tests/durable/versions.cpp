@@ -473,7 +473,7 @@ TEST_CASE("durable: a forgotten member refuses its command, or keeps the log", "
         CHECK(shop.state.state().next_id == next_id);
         auto const refused = shop.outcome_of({"lamp", 30});
         CHECK(refused == errc::cannot_encode);
-        CHECK_THAT(refused.what(), Catch::Contains("order loses its member 2"));
+        CHECK_THAT(refused.what(), Catch::Contains("order loses its member 'price'"));
         shop.execute({"gift"});
         std::string why;
         shop.state.async_snapshot([&](error_code ec, perdure::snapshot_info const& info) {
@@ -481,7 +481,7 @@ TEST_CASE("durable: a forgotten member refuses its command, or keeps the log", "
             why = info.detail;
         });
         shop.run();
-        CHECK_THAT(why, Catch::Contains("forgetful loses its member 2"));
+        CHECK_THAT(why, Catch::Contains("forgetful loses its member 'next_id'"));
     }
 }
 

@@ -16,10 +16,11 @@
 #include <tuple>
 #include <vector>
 
-// Types that a structured binding refuses, or that are hard to count. Each saves only `n`.
+// Types that a structured binding refuses, or whose members are hard to name. Each saves only `n`.
 namespace hard_types {
 
-inline int global = 0;
+inline int global = 0, global_throws = 0;
+struct undefined;
 struct base {
     int inherited = 0;
 };
@@ -57,7 +58,7 @@ struct no_default {
 template <class T>
 inline constexpr std::size_t members_of = 0;
 template <perdure::detail::listable T>
-inline constexpr std::size_t members_of<T> = perdure::detail::aggregates::count_members<T>();
+inline constexpr std::size_t members_of<T> = perdure::member_access::count<T>();
 
 /// Each saves an object with initial values, and checks it as a command is checked.
 inline std::vector<void (*)()> round_trips;
@@ -81,27 +82,33 @@ HARD_TYPE(single, 1, { int n; })
 HARD_TYPE(usual, 6, { std::string a; std::vector<int> b; std::map<int, int> c; std::optional<int> d; std::variant<int, std::string> e; int n; })
 HARD_TYPE(nested, 3, { base a; empty b; int n; })
 HARD_TYPE(with_base, 0, : base { int n; })
-HARD_TYPE(with_empty_base, 0, : empty { int n; })
+HARD_TYPE(with_empty_base, 1, : empty { int n; })
 HARD_TYPE(with_greedy_base, 0, : greedy_by_value { int n; })
 HARD_TYPE(with_library_base, 0, : std::optional<int> { int n; })
-HARD_TYPE(lvalue_reference, 0, { int n; int& r = global; })
+HARD_TYPE(lvalue_reference, 2, { int n; int& r = global; })
 HARD_TYPE(const_reference, 2, { int n; int const& r = global; })
 HARD_TYPE(c_arrays, 4, { int a[3]; std::string b[2][2]; std::array<int, 2> c; int n; })
 HARD_TYPE(bit_fields, 3, { int a : 3; int : 2; mutable unsigned b : 1; int n; })
-HARD_TYPE(named_union, 0, { int n; union either { int a; float b; } u; })
+HARD_TYPE(named_union, 2, { int n; union either { int a; float b; } u; })
 HARD_TYPE(anonymous_union, 0, { int a[3]; int n; union { int b; float c; }; })
 HARD_TYPE(private_member, 0, { int n = 0; int get() const { return a; } private: int a = 0; })
 HARD_TYPE(qualified, 4, { int const a = 1; int volatile b = 2; mutable int c = 3; int n; })
-HARD_TYPE(greedy_member, 0, { int n; greedy a; std::any b; })
-HARD_TYPE(greedy_by_value_member, 0, { int n; greedy_by_value a; })
-HARD_TYPE(picky_member, 0, { int n; picky a = 1; })
-HARD_TYPE(explicit_member, 0, { int n; only_explicit a{1}; })
-HARD_TYPE(no_default_member, 0, { int n; no_default a{1, 2}; })
+HARD_TYPE(greedy_member, 3, { int n; greedy a; std::any b; })
+HARD_TYPE(greedy_by_value_member, 2, { int n; greedy_by_value a; })
+HARD_TYPE(picky_member, 2, { int n; picky a = 1; })
+HARD_TYPE(explicit_member, 2, { int n; only_explicit a{1}; })
+HARD_TYPE(no_default_member, 2, { int n; no_default a{1, 2}; })
 HARD_TYPE(fixed_members, 5, { int n; std::mutex a; std::atomic<int> b; std::unique_ptr<int> c; std::function<void()> d; })
 HARD_TYPE(recursive, 2, { int n; std::vector<recursive> children; })
 HARD_TYPE(no_heap, 1, { int n; static void* operator new(std::size_t) = delete; })
-HARD_TYPE(longest, 32, { int n, BOOST_PP_ENUM_PARAMS(31, m); })
-HARD_TYPE(too_long, 0, { int n, BOOST_PP_ENUM_PARAMS(120, m); })
+HARD_TYPE(longest, 64, { int n, BOOST_PP_ENUM_PARAMS(63, m); })
+HARD_TYPE(friendly, 2, { int n = 0; int get() const { return a; } private: friend perdure::member_access; int a = 0; })
+HARD_TYPE(polymorphic, 1, { int n = 0; virtual ~polymorphic() = default; })
+HARD_TYPE(virtual_base, 1, : virtual empty { int n = 0; })
+HARD_TYPE(incomplete_pointee, 2, { int n; undefined* p; })
+HARD_TYPE(unusual_members, 5, { int n; int base::*a; void (*b)(); std::vector<bool> c; std::atomic_flag d; })
+HARD_TYPE(throwing, 2, { int n = 0; int a = 0; throwing() { if (++global_throws == 2) throw std::exception(); } })
+HARD_TYPE(too_long, 121, { int n, BOOST_PP_ENUM_PARAMS(120, m); })
 #if defined(__GNUC__)
 HARD_TYPE(anonymous_struct, 0, { int n; __extension__ struct { int a, b; }; })
 HARD_TYPE(packed, 3, { int n; char a; [[gnu::packed]] long b; })

@@ -9,7 +9,9 @@
 #include <perdure/snapshot/store.hpp>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/serialization/base_object.hpp>
 
+#include <list>
 #include <map>
 #include <set>
 #include <unordered_map>
@@ -24,7 +26,7 @@ using table = std::map<int, int>;
 template <class Archive>
 constexpr bool loads = std::remove_reference_t<Archive>::is_loading::value;
 
-/// Saves with a trial load. Returns the reason of a refusal; empty if there is none.
+/// Saves with a trial load. Returns the reason of a refusal or a doubt; empty if there is none.
 template <class T>
 std::string refusal(T const& value, perdure::class_versions written = {})
 {
@@ -35,7 +37,7 @@ std::string refusal(T const& value, perdure::class_versions written = {})
         {.trial_load = perdure::trial_load_of<T>(), .written_versions = std::move(written)});
     std::string why = "it has not completed";
     store.async_save(value, [&](error_code ec, perdure::snapshot_info const& info) {
-        why = ec ? ec.message() + info.detail : "";
+        why = (ec ? "refused: " : "") + info.detail;
     });
     io.run();
     return why;
@@ -48,9 +50,9 @@ struct forgets {
     void serialize(auto& archive, unsigned) { archive& saved; }
 };
 struct marked {
-    table cache;
+    table cache, more;
     mutable int hits = 0;
-    void serialize(auto& archive, unsigned) { perdure::unsaved(archive, cache); }
+    void serialize(auto& archive, unsigned) { perdure::unsaved(archive, cache, more); }
 };
 struct conditional {
     bool has = false;
@@ -82,22 +84,86 @@ TEST_CASE("members: each hard type compiles and passes", "[snapshot]")
         CHECK_NOTHROW(round_trip());
 }
 
-TEST_CASE("members: a forgotten one fails the trial", "[snapshot]")
+/// Has constructors, and private members.
+class payment {
+public:
+    payment() = default;
+    explicit payment(long cents) : cents_(cents) {}
+    void serialize(auto& archive, unsigned) { archive& to_; }
+
+private:
+    friend perdure::member_access;
+    std::string to_;
+    long cents_ = 0;
+};
+struct with_array {
+    short limits[3]{};
+    void serialize(auto&, unsigned) {}
+};
+/// It passes all its members at once.
+struct heir : marked {
+    void serialize(auto& archive, unsigned)
+    {
+        archive& boost::serialization::base_object<marked>(*this);
+    }
+};
+
+TEST_CASE("members: a store saves a value with a forgotten one, and names it", "[snapshot]")
 {
-    CHECK_THAT(refusal(forgets<long>{1, 2}), Contains("forgets<long> loses its member 2"));
+    CHECK_THAT(refusal(forgets<long>{1, 2}),
+               Catch::StartsWith("class members_test::forgets<long> loses its member 'member'"));
+    CHECK_THAT(refusal(payment(500)), Contains("payment loses its member 'cents_'"));
+    CHECK_THAT(refusal(with_array{{0, 0, 1}}), Contains("loses its member 'limits'"));
+    CHECK(!refusal(forgets<payment>{1, payment(5)}).empty());
+    CHECK(!refusal(forgets<std::variant<int, long>>{1, 0L}).empty());
     CHECK(!refusal(forgets<std::string>{1, "a"}).empty());
     CHECK(!refusal(forgets<table>{1, {{1, 2}}}).empty());
     CHECK(!refusal(forgets<hard_types::base>{1, {2}}).empty());
 
-    std::vector<forgets<long>> many(5000);
-    CHECK(refusal(many).empty());
-    many.back().member = 1;
-    CHECK(!refusal(many).empty());
+    auto const among_many = [](auto many) {
+        CHECK(refusal(many).empty());
+        for (auto const place : {2501, 4999}) {
+            auto changed = many;
+            std::next(changed.begin(), place)->member = 1;
+            CHECK(!refusal(changed).empty());
+        }
+    };
+    among_many(std::vector<forgets<long>>(5000));
+    among_many(std::vector<forgets<char>>(5000));
+    among_many(std::list<forgets<long>>(5000));
+}
+
+TEST_CASE("members: a hollow container is only a doubt", "[snapshot]")
+{
+    using index = std::map<int, std::set<int>>;
+    CHECK_THAT(refusal(forgets<index>{1, {{1, {}}}}), Contains("entries are all empty"));
+    CHECK_THAT(refusal(forgets<table>{1, {{1, 0}}}), Contains("entries are all empty"));
+    CHECK_THAT(refusal(forgets<index>{1, {{1, {}}, {2, {0}}}}), Contains("loses its member"));
+    CHECK_THAT(refusal(forgets<std::vector<int>>{1, {0}}), Contains("loses its member"));
+}
+
+/// Counts its saves.
+struct flagged {
+    static inline std::size_t saves = 0;
+    long saved = 0;
+    bool is_dirty = false;
+    void serialize(auto& archive, unsigned)
+    {
+        archive& saved;
+        saves += !loads<decltype(archive)>;
+    }
+};
+
+TEST_CASE("members: one that keeps its initial value costs no second save", "[snapshot]")
+{
+    CHECK(refusal(std::vector<flagged>(1000)).empty());
+    CHECK(flagged::saves == 1000);
 }
 
 TEST_CASE("members: those that are left out on purpose pass", "[snapshot]")
 {
-    CHECK(refusal(marked{{{1, 2}}, 3}).empty());
+    CHECK(refusal(marked{{{1, 2}}, {}, 3}).empty());
+    CHECK(refusal(heir{{{}, {{1, 2}}, 3}}).empty());
     CHECK(refusal(forgets<std::vector<int*>>{1, {&hard_types::global}}).empty());
 
     std::vector<conditional> many(100, {false, "stale"});
@@ -153,7 +219,8 @@ namespace members_test {
 TEST_CASE("members: an older version must not drop a filled field", "[snapshot]")
 {
     perdure::class_versions const old{class_version::of<limit>(0)};
-    CHECK_THAT(refusal(limit(5, 7), old), Contains("version 0, which drops value 2"));
+    CHECK_THAT(refusal(limit(5, 7), old),
+               Catch::StartsWith("refused") && Contains("version 0, which drops value 2"));
     CHECK(!refusal(limit(std::int64_t{1} << 40), old).empty());
     CHECK(refusal(limit(5, 0, "may be dropped"), old).empty());
     CHECK(refusal(limit(5, 100), old).empty());
@@ -233,12 +300,48 @@ TEST_CASE("members: a store tries no other codec unasked", "[snapshot]")
 TEST_CASE("members: a trial loads into no shared variable", "[snapshot]")
 {
     static_counter = heap_counter() = 0;
-    CHECK(refusal(numbered<counter_in::static_storage>()).empty());
+    CHECK_THAT(refusal(numbered<counter_in::static_storage>()),
+               Catch::StartsWith("the trial load was skipped"));
     CHECK(static_counter == 1);
-    CHECK(refusal(numbered<counter_in::heap>()).empty());
+    CHECK_THAT(refusal(numbered<counter_in::heap>()),
+               Catch::StartsWith("the trial load was skipped"));
     CHECK(heap_counter() == 1);
     CHECK(refusal(numbered<counter_in::local>()).empty());
     CHECK(numbered<counter_in::local>::loads_ended != 0);
+}
+
+/// Its load assigns a static counter, which no archive can see.
+struct numbering {
+    static inline std::atomic<long> next_id = 0;
+    static inline std::atomic<int> trials = 0;
+    void serialize(auto& archive, unsigned)
+    {
+        long next = next_id;
+        archive& next;
+        if constexpr (loads<decltype(archive)>) {
+            next_id = next;
+            ++trials;
+        }
+    }
+};
+
+TEST_CASE("members: a trial rewinds no counter that passes through a local variable", "[snapshot]")
+{
+    temporary_directory const directory;
+    boost::asio::io_context io;
+    perdure::snapshot_options options;
+    if (GENERATE(false, true))
+        options.trial_load = perdure::trial_load_of<numbering>();
+    perdure::snapshot_store store(io, directory.path(), options);
+    numbering::next_id = numbering::trials = 0;
+    store.async_save(numbering(), [](error_code ec, perdure::snapshot_info const& info) {
+        CHECK(!ec);
+        CHECK(info.detail.empty());
+    });
+    ++numbering::next_id;
+    io.run();
+    CHECK(numbering::next_id == 1);
+    CHECK(numbering::trials == 1);
 }
 
 struct direction {

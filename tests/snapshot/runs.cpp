@@ -111,7 +111,7 @@ TEST_CASE("portable_archive: runs have the bytes and shapes of a writer that had
     CHECK(archives == 0xe9ac120f);
     // Where an array is not copied in one piece, a shape notes more of its numbers.
     if (std::endian::native == std::endian::little && sizeof(long) == 8)
-        CHECK(shapes == 0x66bba4e5);
+        CHECK(shapes == 0x2c6c200d);
 }
 
 TEST_CASE("portable_archive: runs inside runs fill each buffer of the sink", "[snapshot][core]")

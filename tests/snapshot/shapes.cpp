@@ -18,6 +18,7 @@
 
 #include <bit>
 #include <cstdlib>
+#include <format>
 #include <functional>
 
 namespace shapes_test {
@@ -49,6 +50,44 @@ struct named {
     }
     bool operator==(named const&) const = default;
 };
+
+/// Three releases of one class, whose members have only their declared names.
+struct paid_first {
+    long paid = 0, owed = 0;
+    void serialize(auto& archive, unsigned) { archive& paid& owed; }
+    bool operator==(paid_first const&) const = default;
+};
+class owed_first {
+public:
+    explicit owed_first(long p = 0, long o = 0) : paid(p), owed(o) {}
+    void serialize(auto& archive, unsigned) { archive& owed& paid; }
+    bool operator==(owed_first const&) const = default;
+
+private:
+    friend perdure::member_access;
+    long paid, owed;
+};
+struct renamed {
+    long due = 0, paid = 0;
+    void serialize(auto& archive, unsigned) { archive& paid& due; }
+    bool operator==(renamed const&) const = default;
+};
+
+/// Alternatives with the same bytes.
+template <char Name>
+struct entry {
+    long cents = 1;
+    void serialize(auto& archive, unsigned) { archive& cents; }
+    bool operator==(entry const&) const = default;
+};
+/// Only its last entry has the alternative `Last`.
+template <char Last, char... Names>
+std::vector<std::variant<entry<Names>...>> ledger()
+{
+    std::vector<std::variant<entry<Names>...>> all(100);
+    all.back() = entry<Last>();
+    return all;
+}
 
 /// The tag decides which member is saved.
 template <class Whole = long>
@@ -376,6 +415,32 @@ TEST_CASE("shapes: a program that loads rightly hears nothing", "[snapshot][form
     CHECK(unchanged(vector<catches>(40, {{7}})) == silent);
 }
 
+TEST_CASE("shapes: members have their declared names", "[snapshot][format]")
+{
+    releases r;
+    r.save(paid_first{1, 2});
+    CHECK(r.load(owed_first(1, 2)) == refused);
+    CHECK_THAT(r.text,
+               Catch::Contains("member 'owed' and member 'paid' were saved in another order"));
+    CHECK(r.load(renamed{2, 1}) == reported);
+    CHECK_THAT(r.text, Catch::Contains("member 'due' was saved with another name"));
+    CHECK(r.load(plain(1L, 2L)) == silent);
+    CHECK(change(plain(1L, 2L), paid_first{1, 2}) == silent); // As the shapes of 0.8.0.
+    CHECK(change(paid_first{5, 5}, owed_first(5, 5)) == reported);
+}
+
+TEST_CASE("shapes: a stored alternative must keep its place", "[snapshot][format]")
+{
+    releases r;
+    r.save(ledger<'b', 'a', 'b', 'c'>());
+    CHECK(r.load(ledger<'b', 'a', 'x', 'b', 'c'>()) == refused);
+    CHECK_THAT(r.text, Catch::Contains("would load a stored shapes_test::entry<(char)98> as"));
+    CHECK(r.load(ledger<'c', 'a', 'c'>()) == refused);
+    CHECK(r.load(ledger<'b', 'a', 'b', 'c', 'd'>()) == silent);
+    CHECK(r.load(ledger<'y', 'x', 'y', 'c'>()) == silent);
+    CHECK(r.load(ledger<'b', 'a', 'b', 'x', 'c'>()) == silent); // No `c` is stored.
+}
+
 TEST_CASE("shapes: the error names the class and the remedies", "[snapshot]")
 {
     releases r;
@@ -417,6 +482,18 @@ TEST_CASE("shapes: a user's codec has none", "[snapshot]")
     releases r{.codec = 1000};
     r.save(plain(7L));
     CHECK(r.load(plain(7.0), false) == silent);
+}
+
+TEST_CASE("shapes: names and alternatives have the bytes of their page", "[snapshot][format]")
+{
+    perdure::detail::shape_watch watch;
+    perdure::memory_sink sink;
+    shape_watch_of(sink) = &watch;
+    perdure::portable_codec().encode(variant<paid_first, double>(paid_first{7, 0}), sink);
+    string hex;
+    for (auto const byte : watch.take_record())
+        hex += std::format("{:02x}", std::to_integer<int>(byte));
+    CHECK(hex == "000002009fe9c86d000073240ce100080102005e134d050101085e13c50000");
 }
 
 TEST_CASE("shapes: the header has the bytes of version 1.1", "[snapshot][format]")

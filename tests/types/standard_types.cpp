@@ -261,7 +261,7 @@ template <class Member>
 void check_is_missed(Member const& value)
 {
     CHECK(refusal(forgets<Member>{}).empty());
-    CHECK_THAT(refusal(forgets<Member>{value}), Catch::Contains("loses its member 1"));
+    CHECK_THAT(refusal(forgets<Member>{value}), Catch::Contains("loses its member 'member'"));
 }
 
 TEST_CASE("standard types: a trial finds a forgotten member", "[types]")

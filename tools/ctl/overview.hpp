@@ -45,7 +45,7 @@ inline bool is_note(perdure::problem_kind kind)
     using enum perdure::problem_kind;
     return kind == backup_shortened || kind == backup_unfenced || kind == participant_away ||
            kind == keys_run_out || kind == process_paused || kind == sql_refused ||
-           kind == consumer_stuck;
+           kind == consumer_stuck || kind == snapshot_unproven;
 }
 
 /// The first row has the headings. Shorter rows end with dashes.

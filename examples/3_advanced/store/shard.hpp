@@ -5,6 +5,8 @@
 #define STORE_SHARD_HPP
 
 #include "redis.hpp"
+#include <perdure/snapshot/member_access.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -140,6 +142,7 @@ public:
     void serialize(auto& archive, unsigned)
     {
         archive& now_& values_& ending_& changes_& promised_& held_& last_waiting_& late_;
+        perdure::unsaved(archive, version_);
     }
 
     /// Begins the reply to a change that waits for a transaction. A number follows, with which LATE
@@ -157,6 +160,8 @@ public:
     }
 
 private:
+    friend perdure::member_access; // So perdure notices a member that `serialize` forgets.
+
     struct value {
         std::string text{};
         std::int64_t until = 0;    ///< Its expiry; 0: never.

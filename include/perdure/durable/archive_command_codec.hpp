@@ -76,7 +76,8 @@ struct archive_command_codec {
             if (!is_readable)
                 refuse("its type does not write the version that a member of the group reads");
             if (has_doubts)
-                members.refuse_losses();
+                members.end_copy();
+            members.refuse_forgotten();
         };
         detail::write_version(command, readers.version, write);
         return bytes;

@@ -105,6 +105,7 @@ public:
      *  The encoded bytes stay in memory until they are written, and then the trial load needs room for a second state. On Linux, both
      *  watch the limits of the process, its container and the machine. Bytes that do not fit go into a temporary file in the directory,
      *  on the calling thread. A trial that does not fit is skipped: the checkpoint succeeds, and snapshot_info::detail says why.
+     *  If a class saves a number through a local variable, the trial runs in this call, because the load may assign a static counter.
      *
      *  @param last  `state` has applied all records up to this position, and no later one. Right after recover(), it is
      *               `log.next_position() - 1`.

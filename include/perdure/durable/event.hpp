@@ -39,7 +39,8 @@ enum class durable_event_kind : std::uint8_t {
     /// A member or a primary could not read older commands from its log. The copy that needs
     /// them gets a snapshot instead. After a shortage of descriptors or memory, the read is repeated.
     read_failed,
-    /// A snapshot counts without a trial load, because a second state may not fit into memory.
+    /// A snapshot counts without a trial load, because a second state may not fit into memory, or
+    /// the load would fill a static variable.
     trial_skipped,
     /// A group's member does not use a value in its options, or a state's `slices` are never used.
     /// `detail` names the remedy. Each opening reports this once, and it is no problem for health.

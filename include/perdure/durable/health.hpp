@@ -64,6 +64,8 @@ enum class problem_kind : std::uint8_t {
     consumer_stuck,
     /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
     map_unavailable,
+    /// The newest snapshot has replaced the log, although its trial load was skipped or has left a doubt.
+    snapshot_unproven,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -128,6 +130,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "consumer_stuck";
     case problem_kind::map_unavailable:
         return "map_unavailable";
+    case problem_kind::snapshot_unproven:
+        return "snapshot_unproven";
     }
     return {};
 }

@@ -168,8 +168,9 @@ struct raw_codec {
 
 /** For snapshot_options::trial_load: loads a T as `load_newest<T>(codec)` would, and forgets it.
  *
- *  It throws if the copy lacks a value that `serialize` has left out: see unsaved. It stops, and accepts the snapshot,
- *  before it would load into a static or shared variable.
+ *  It also notices if the copy lacks a member that `serialize` has left out: see unsaved. A store then saves all the same,
+ *  and names the member in snapshot_info::detail. A checkpointer refuses the snapshot, and keeps its log.
+ *  The trial stops, and accepts the snapshot, before it would load into a static or shared variable.
  *
  *      perdure::snapshot_store store(io, "state", {.trial_load = perdure::trial_load_of<accounts>()});
  */
@@ -181,13 +182,13 @@ std::function<void(byte_source&)> trial_load_of(Codec codec = {})
         auto const load = [&] {
             auto const fresh = std::make_unique<T>();
             codec.decode(source, *fresh);
-            detail::check_copy(context_of(source).original,
+            detail::watch_copy(context_of(source).original,
                                [&](byte_sink& sink) { codec.encode(*fresh, sink); });
         };
         if (context_of(source).trial != nullptr)
             load();
-        else
-            detail::watched_trial(source, load);
+        else if (auto const why = detail::watched_trial(source, load); context_of(source).original)
+            context_of(source).original->skip_trial(why);
     };
 }
 

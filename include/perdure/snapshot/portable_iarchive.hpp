@@ -10,6 +10,7 @@
 #include <perdure/snapshot/detail/archive/boost_tables.hpp>
 #include <perdure/snapshot/detail/archive/built_in_loader.hpp>
 #include <perdure/snapshot/detail/archive/bulk_types.hpp>
+#include <perdure/snapshot/detail/archive/class_checks.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/held_versions.hpp>
 #include <perdure/snapshot/detail/archive/pointee_serializers.hpp>
@@ -542,6 +543,8 @@ private:
         if (which >= sizeof...(T))
             detail::throw_archive_error(errc::malformed,
                                         "a variant has no alternative of this number");
+        if (watch_ != nullptr)
+            watch_alternative(detail::alternatives_in<T...>, which);
         get_alternative(v, which, std::index_sequence_for<T...>());
     }
 
@@ -665,12 +668,14 @@ private:
         if constexpr (detail::has_class_version<T> && !detail::unversioned_collection<T>) {
             void const* const key = detail::class_table::key<T>();
             auto* known = versions_.find(key, typeid(T));
-            if (!known)
-                known = versions_.insert(key, typeid(T),
-                                         get_known_version(typeid(T).name(), detail::class_version_of<T>),
-                                         watch_ != nullptr);
+            if (!known) {
+                auto const version = get_known_version(typeid(T).name(), detail::class_version_of<T>);
+                known = versions_.insert(key, typeid(T), version,
+                                         watch_ != nullptr || version != detail::class_version_of<T>);
+            }
             if (known->is_watched && object != nullptr) [[unlikely]]
-                watch_object(*known, {object, sizeof(T), known->version == detail::class_version_of<T>});
+                watch_object(*known, {object, sizeof(T), known->version == detail::class_version_of<T>},
+                             detail::unseen_of<T>);
             return known->version;
         }
         return detail::class_version_of<T>;

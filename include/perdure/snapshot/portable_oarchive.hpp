@@ -18,6 +18,7 @@
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/detail/archive/versioned_class.hpp>
+#include <perdure/snapshot/member_access.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #include <perdure/snapshot/unsaved.hpp>
 #if PERDURE_SNAPSHOT_BODIES
@@ -191,7 +192,12 @@ private:
     // -- see detail::shape_watch and detail::member_watch ------------------------------------------
 
     [[gnu::cold]] void watch_object(detail::class_table::entry& type, detail::passed_object object,
-                                    detail::class_checks& checks);
+                                    detail::class_checks const& checks);
+    // Compares the objects, and returns true, if no watch needs to follow their `serialize`.
+    bool compare_objects(void const* key, std::type_info const& type, detail::unseen_members& members,
+                         detail::object_run objects);
+    // Before the index of a variant.
+    void watch_alternative(detail::alternative_list all, std::size_t index);
     // Returns whether to save the value.
     [[gnu::cold]] bool watch_member(detail::passed_value const& value);
     [[gnu::cold]] void watch_unsaved(detail::passed_value const& value);
@@ -282,7 +288,7 @@ private:
                     if (last - p > 16)
                         announce_pointer(p[16].get());
                 } else if constexpr (std::is_same_v<decltype(put(*p)), detail::user_object>) {
-                    if (last - p > 2 && versions_.is_settled<T>())
+                    if (last - p > 2 && settle(p, last))
                         return put_objects(p, last);
                 }
                 put(*p);
@@ -492,6 +498,8 @@ private:
         if (v.valueless_by_exception())
             detail::throw_archive_error(errc::malformed,
                                         "a variant without a value cannot be saved");
+        if (watch_ != nullptr)
+            watch_alternative(detail::alternatives_in<T...>, v.index());
         put_number(static_cast<std::uint32_t>(v.index()));
         std::visit([this](auto const& e) { this->put_element(e); }, v);
     }
@@ -588,8 +596,10 @@ private:
                     watch_ != nullptr || (members_ != nullptr && members_->wants(detail::checks_of<T>, version)));
                 put_number(version);
             }
-            if (known->is_watched && object != nullptr) [[unlikely]]
-                watch_object(*known, {object, sizeof(T), true}, detail::checks_of<T>);
+            if (known->is_watched && object != nullptr) [[unlikely]] {
+                if (!known->is_compared || !detail::unseen_of<T>.are_initial(object))
+                    watch_object(*known, {object, sizeof(T), true}, detail::checks_of<T>);
+            }
             if constexpr (detail::class_version_of<T> != 0)
                 return known->version;
         }
@@ -618,7 +628,20 @@ private:
         return {};
     }
 
-    // As `put` for each object. Precondition: the class is settled.
+    // Whether the objects need neither a version nor a watch any more.
+    template <class T>
+    bool settle([[maybe_unused]] T const* p, [[maybe_unused]] T const* last)
+    {
+        if (versions_.is_settled<T>())
+            return true;
+        if constexpr (detail::has_class_version<T> && !detail::unversioned_collection<T>)
+            return compare_objects(detail::class_table::key<T>(), typeid(T), detail::unseen_of<T>,
+                                   {p, sizeof(T), static_cast<std::size_t>(last - p)});
+        else
+            return false;
+    }
+
+    // As `put` for each object. Precondition: they are settled.
     template <class T>
     void put_objects(T const* p, T const* last)
     {
@@ -882,14 +905,34 @@ PERDURE_DECL void portable_oarchive::note_failure() noexcept
 }
 
 PERDURE_DECL void portable_oarchive::watch_object(detail::class_table::entry& type,
-                                                  detail::passed_object object, detail::class_checks& checks)
+                                                  detail::passed_object object, detail::class_checks const& checks)
 {
-    type.is_watched = watch_ != nullptr && watch_->begin_object(type, object, position(), depth_);
-    if (members_ != nullptr &&
-        members_->begin_object({&checks, object.address, object.size, type.version, readers_, &list_fields}, depth_))
-        type.is_watched = true;
+    using enum detail::member_watch::interest;
+    bool const has_shape = watch_ != nullptr && watch_->begin_object(type, object, *checks.members, position(), depth_);
+    auto const interest =
+        members_ == nullptr
+            ? none
+            : members_->begin_object(
+                  {&checks, type.type, object.address, object.size, type.version, readers_, &list_fields}, depth_);
+    type.is_watched = has_shape || interest != none;
+    type.is_compared = !has_shape && interest == values;
     if (type.is_watched)
         follow_watch();
+}
+
+PERDURE_DECL bool portable_oarchive::compare_objects(void const* key, std::type_info const& type,
+                                                     detail::unseen_members& members, detail::object_run objects)
+{
+    auto const* const known = versions_.find(key, type);
+    if (known == nullptr || !known->is_compared)
+        return false;
+    members_->compare(members, type, objects);
+    return true;
+}
+
+PERDURE_DECL void portable_oarchive::watch_alternative(detail::alternative_list all, std::size_t index)
+{
+    watch_->alternative(all, index, position());
 }
 
 PERDURE_DECL bool portable_oarchive::watch_member(detail::passed_value const& value)

@@ -37,8 +37,8 @@ struct snapshot_info {
     hash128 log_id{};
     hash128 digest{}; ///< Of the whole content: equal for equal bytes and header.
     /// After a save that failed: what the type said, and where in the state. After a load that failed: the intact file
-    /// that this program cannot read, and the reason. After a save that succeeded: why its trial load was skipped.
-    /// Empty if there is nothing to add.
+    /// that this program cannot read, and the reason. After a save that succeeded: why its trial load was skipped,
+    /// or a member that the loaded copy lacks. Empty if there is nothing to add.
     std::string detail{};
 
     friend bool operator==(snapshot_info const&, snapshot_info const&) = default;

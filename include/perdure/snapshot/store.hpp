@@ -99,7 +99,8 @@ public:
      *  too big for that see async_save_in_slices and async_save_view.
      *
      *  With the portable_codec, and a T that has a default constructor, the bytes are loaded on trial first, off the loop:
-     *  see snapshot_options::trial_load.
+     *  see snapshot_options::trial_load. If a class saves a number through a local variable, the trial runs before this function
+     *  returns, because the load may assign a static counter.
      *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      errc::cannot_encode: the type threw; errc::too_large: objects lie deeper than
@@ -349,10 +350,11 @@ private:
                         Codec&& codec) const
         {
             auto const& v = static_cast<std::unwrap_reference_t<std::decay_t<Value>> const&>(value);
+            auto const trial = detail::usual_trial<std::remove_cvref_t<decltype(v)>>(codec);
             auto const save = [position, id = codec.id(), version = codec.version(),
                                owner = &detail::class_of_value<std::remove_cvref_t<decltype(v)>,
                                                                std::remove_cvref_t<Codec>>,
-                               trial = detail::usual_trial<std::remove_cvref_t<decltype(v)>>(codec)](
+                               trial](
                                   engine& e, detail::snapshot_value const& what, auto&& who) {
                 auto const op = e.save(what, trial);
                 op->owner = owner();
@@ -364,7 +366,7 @@ private:
             if (scope.is_queued())
                 detail::queue_wait<detail::arriving<snapshot_info>>(
                     scope, store, std::forward<Handler>(handler),
-                    [save, encoded = detail::encoded_value(borrowed, store->written_versions())](engine& e, auto who) {
+                    [save, encoded = detail::encoded_value(borrowed, *store, trial)](engine& e, auto who) {
                         save(e, encoded, std::move(who));
                     });
             else if (scope)

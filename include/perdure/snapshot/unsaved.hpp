@@ -20,7 +20,7 @@ namespace perdure {
  *              perdure::unsaved(archive, note); // It may be dropped while version 0 is written.
  *      }
  *
- *  Without the mark, perdure refuses a command or snapshot that loses the value of such a member. The mark changes no bytes, and
+ *  Without the mark, perdure refuses a command, and keeps a state's log, if such a member has a value. The mark changes no bytes, and
  *  works with any archive. If the class has separate functions, call it in `save`.
  */
 template <class Archive, class... Members>

@@ -85,18 +85,24 @@ public:
                 "because it would remove records that snapshots need");
         log->keep_last_space();
         // The trim removes the only other copy, and a type may save what it cannot load.
-        if (!options_.trial_load)
-            options_.trial_load = [files = world_.blocking_files(),
-                                   skipped = trial_skipped_](byte_source& source) {
-                if (source.rest() >= large_trial_bytes)
-                    return_free_memory(); // That of the encoded bytes.
-                *skipped = guarded_trial(trial_load_of<State>(), source, files);
-            };
+        options_.trial_load = [own = options_.trial_load,
+                               files = world_.blocking_files()](byte_source& source) {
+            auto& members = *context_of(source).original;
+            if (!own && source.rest() >= large_trial_bytes)
+                return_free_memory(); // That of the encoded bytes.
+            if (own)
+                own(source);
+            else
+                members.skip_trial(guarded_trial(trial_load_of<State>(), source, files));
+            members.refuse_forgotten();
+        };
     }
 
     checkpoint_bytes encode(State const& state) const
     {
-        return encode(state, store_ ? store_->written_versions() : nullptr);
+        auto bytes = encode(state, store_ ? store_->written_versions() : nullptr);
+        bytes.try_if_urgent(options_.trial_load);
+        return bytes;
     }
     checkpoint_bytes encode(State const& state, class_versions const* written) const
     {
@@ -282,10 +288,7 @@ private:
         auto const op = store_->stream([bytes](byte_sink& sink) { bytes->move_to(sink); }, [] {});
         op->owner = class_of_value<State, portable_codec>();
         op->waiting.push(
-            [self = this->shared_from_this(), bytes](error_code ec, snapshot_info info) {
-                // After an error, the trial may still run.
-                if (!ec && !self->trial_skipped_->empty())
-                    info.detail = "the trial load was skipped, because " + *self->trial_skipped_;
+            [self = this->shared_from_this(), bytes](error_code ec, snapshot_info const& info) {
                 self->note(ec, info, *bytes);
             });
         op->start(next, portable_codec::id(), portable_codec::version());
@@ -365,8 +368,6 @@ private:
     std::string directory_;
     std::string place_ = directory_; ///< Absolute from the recovery on.
     snapshot_options options_;
-    /// Why the last trial load gave up. Its job writes this before the save completes.
-    std::shared_ptr<std::string> trial_skipped_ = std::make_shared<std::string>();
     owned_engine<snapshot_engine> store_; ///< Set by a successful recovery.
     bool has_note_ = false;               ///< See first_checkpoint.
     /// Where the replay starts for each of the newest snapshots, oldest first. Position 1 stands for the initial state.

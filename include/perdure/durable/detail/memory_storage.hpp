@@ -193,7 +193,7 @@ private:
             }
         };
         to.save_apart(image, resume, [resume, done](error_code ec, snapshot_info const& info) {
-            resume(); // The encoding never begins if the file cannot be made.
+            resume(); // See snapshot_engine::stream.
             done(ec, info);
         });
         host.core->pause();

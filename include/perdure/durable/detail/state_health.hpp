@@ -78,7 +78,7 @@ public:
     /// always need another look.
     bool is_outdated() const
     {
-        return checked_faults_ != own_faults() ||
+        return checked_faults_ != own_faults() || checked_doubt_ != parts_.trials->unproven ||
                ((parts_.options.on_health || prints_) && have_keys_changed()) ||
                find_problem(problems_.all(), problem_kind::disk_full) != nullptr ||
                find_problem(problems_.all(), problem_kind::consumer_stuck) != nullptr;
@@ -107,6 +107,10 @@ private:
                                        "remove the cause, and restart", core_.halted()));
         if (snapshot_error_ && snapshot_error_ != asio::error::operation_aborted)
             all.push_back(snapshot_problem(snapshot_error_));
+        checked_doubt_ = parts_.trials->unproven;
+        if (!checked_doubt_.empty())
+            all.push_back(make_problem(problem_kind::snapshot_unproven,
+                                       "relies on an unproven snapshot: " + checked_doubt_, ""));
         parts_.storage->add_problems(all);
         auto const keys = parts_.storage->keys();
         checked_keys_ = keys.size;
@@ -139,6 +143,7 @@ private:
     std::vector<problem_source> sources_;
     std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last update.
     std::uint64_t checked_keys_ = 0;                   ///< Their number at that update.
+    std::string checked_doubt_;                        ///< See snapshot_trials::unproven.
     std::string why_stopped_;
     std::optional<health_problem> standbys_stop_;
 };

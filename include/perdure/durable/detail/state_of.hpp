@@ -62,7 +62,7 @@ public:
     {
         // The factory may give the live state other values than a loaded one.
         if constexpr (!database_state<State>)
-            checks_of<State>.unseen = 0;
+            unseen_of<State>.see(~member_bits{});
     }
 
     void save([[maybe_unused]] portable_oarchive& ar) const final

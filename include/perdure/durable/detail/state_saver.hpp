@@ -679,6 +679,8 @@ private:
         if (ec && ec != asio::error::operation_aborted &&
             (core_.is_running() || is_taking_overdue_))
             report_failure(ec, info);
+        if (!ec)
+            parts_.trials->unproven = info.detail;
         if (auto why = parts_.trials->take_skipped(); !ec && !why.empty())
             runner_.lock()->tell({durable_event_kind::trial_skipped,
                                   parts_.codec.next_position(info.position),

@@ -10,6 +10,7 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/archive/save_notes.hpp>
 #include <perdure/snapshot/detail/store/chunk_cipher.hpp>
+#include <perdure/snapshot/detail/store/memory_trial.hpp>
 #include <perdure/snapshot/detail/store/process_memory.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/world/detail/any_world.hpp>
@@ -20,6 +21,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -61,6 +63,20 @@ public:
     std::string reason; ///< In the words of the type's exception.
     std::uint64_t size = 0;
     std::uint64_t hash = 0; ///< XXH3-64
+
+    /// Runs the trial now if the program must not continue before it. Blocks. A failure sets `error`.
+    void try_if_urgent(std::function<void(byte_source&)> const& trial)
+    {
+        auto& members = notes_.members();
+        if (error || !members.may_copy_static())
+            return;
+        if (file_) {
+            members.skip_trial("the process has too little memory; give it more");
+            return members.end_trial();
+        }
+        std::vector<std::span<std::byte const>> const segments(pieces_.begin(), pieces_.end());
+        reason = try_in_memory(trial, segments, members, error);
+    }
 
     /// Writes the bytes, and frees them on the way. Blocks, and throws the errors of the file.
     void move_to(byte_sink& to)

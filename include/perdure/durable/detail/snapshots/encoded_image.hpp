@@ -20,8 +20,8 @@ namespace perdure::detail {
 /// another thread writes these from a copy, so commands need not wait for them.
 class encoded_image final : private byte_sink {
 public:
-    /// Returns false if the state is too large for the loop, or throws. An ordinary save then
-    /// reports that exception.
+    /// Returns false if the state is too large for the loop, if commands must wait for its
+    /// trial, or if it throws. An ordinary save then reports that exception.
     bool encode(durable_codec const& codec, durable_image const& image)
     try {
         notes_.record(*this, nullptr, [&] {
@@ -31,7 +31,7 @@ public:
                 leave_out(ar, keys_.bytes()); // The notes have positions in the whole snapshot.
             });
         });
-        return true;
+        return !notes_.members().may_copy_static();
     } catch (...) {
         return false;
     }

@@ -17,7 +17,7 @@
 
 namespace perdure::detail {
 
-/// Loads each new snapshot of a state before it replaces older ones and the log. Thread-safe.
+/// Loads each new snapshot of a state before it replaces older ones and the log. Its functions are thread-safe.
 class snapshot_trials {
 public:
     /// Loads a snapshot and forgets it, or gives up if memory runs short. It blocks, and throws the
@@ -30,6 +30,8 @@ public:
             codec.decode(from, forgotten);
         };
         auto why = guarded_trial(load, source, std::move(files));
+        if (auto* const members = context_of(source).original)
+            members->skip_trial(why);
         std::lock_guard const lock(mutex_);
         skipped_ = std::move(why);
     }
@@ -39,6 +41,9 @@ public:
         std::lock_guard const lock(mutex_);
         return std::exchange(skipped_, {});
     }
+
+    /// For people: why the newest snapshot is not proven; empty if it is. Only the loop uses it.
+    std::string unproven;
 
 private:
     std::mutex mutex_;

@@ -7,6 +7,7 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
+#include <perdure/snapshot/detail/archive/old_members.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #include <perdure/snapshot/detail/archive/trial_watch.hpp>
@@ -128,8 +129,10 @@ protected:
     // Whether this process has just saved the bytes, and loads them to prove them.
     bool is_trial() const noexcept { return trial_ != nullptr || context_of(*source_).original != nullptr; }
 
-    // See shape_watch and trial_watch.
-    [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
+    // See shape_watch, trial_watch and old_members.
+    [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object, unseen_members& members);
+    // After the index of a variant.
+    void watch_alternative(alternative_list all, std::size_t index);
     void watch_member(passed_value const& value, std::type_info const* within);
     [[gnu::cold]] void watch_split() noexcept;
     [[gnu::cold]] void end_watched_object();
@@ -157,23 +160,34 @@ private:
     std::uint64_t rest_; // bytes behind end_
     std::size_t hidden_ = 0; // those of them in the segment, while the watch wants the slow path
     std::uint64_t size_ = rest_;
+    old_members old_;
 };
 
 #if PERDURE_SNAPSHOT_BODIES
-PERDURE_DECL void archive_reader::watch_object(class_table::entry& type, passed_object object)
+PERDURE_DECL void archive_reader::watch_object(class_table::entry& type, passed_object object,
+                                               unseen_members& members)
 {
-    type.is_watched = watch_->begin_object(type, object, offset(), depth_);
+    type.is_watched = watch_ != nullptr && watch_->begin_object(type, object, members, offset(), depth_);
+    if (old_.begin_object(members, object, depth_))
+        type.is_watched = true;
     if (type.is_watched)
         follow_watch();
+}
+
+PERDURE_DECL void archive_reader::watch_alternative(alternative_list all, std::size_t index)
+{
+    watch_->alternative(all, index, offset() - sizeof(std::uint32_t));
 }
 
 PERDURE_DECL void archive_reader::watch_member(passed_value const& value, std::type_info const* within)
 {
     if (trial_ != nullptr)
         trial_->check(value.place, offset(), within);
-    if (watch_ == nullptr || depth_ == 0)
+    if (depth_ == 0 || (watch_ == nullptr && old_.depth() == 0))
         return;
-    watch_->begin_member(value, offset(), depth_);
+    old_.pass(value, depth_);
+    if (watch_ != nullptr)
+        watch_->begin_member(value, offset(), depth_);
     follow_watch();
 }
 
@@ -185,9 +199,11 @@ PERDURE_DECL void archive_reader::watch_split() noexcept
 
 PERDURE_DECL void archive_reader::end_watched_object()
 {
-    if (watch_ == nullptr)
+    if (watch_ == nullptr && old_.depth() == 0)
         return;
-    watch_->end_object(depth_);
+    old_.end_object(depth_);
+    if (watch_ != nullptr)
+        watch_->end_object(depth_);
     follow_watch();
 }
 
@@ -201,7 +217,10 @@ PERDURE_DECL void archive_reader::lend_watch(byte_source& inner)
 
 PERDURE_DECL void archive_reader::follow_watch() noexcept
 {
-    watched_depth_ = trial_ != nullptr ? UINT32_MAX : watch_->depth();
+    watched_depth_ = trial_ != nullptr ? UINT32_MAX : old_.depth();
+    if (watch_ == nullptr)
+        return;
+    watched_depth_ = (std::max)(watched_depth_, watch_->depth());
     show_hidden();
     hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
     end_ -= hidden_;

@@ -234,6 +234,7 @@ public:
         std::type_info const* type = nullptr;
         std::uint32_t version = 0;
         bool is_watched = false; // One of the archive's watches wants more objects of the class.
+        bool is_compared = false; // With is_watched: only the values of their unseen members matter.
     };
 
     class_table() = default;

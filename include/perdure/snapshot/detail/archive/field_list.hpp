@@ -6,7 +6,7 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
-#include <perdure/snapshot/detail/archive/member_list.hpp>
+#include <perdure/snapshot/detail/archive/value_digest.hpp>
 
 #include <algorithm>
 #include <array>

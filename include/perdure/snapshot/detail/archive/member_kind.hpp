@@ -11,10 +11,14 @@
 #include <boost/serialization/array_wrapper.hpp>
 #include <boost/serialization/nvp.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
+#include <string_view>
 #include <type_traits>
+#include <typeinfo>
 
 /* The kind of a member, which follows from its type. Unlike a workflow's fingerprint, it calls no
  * `serialize`, so it works for every type. docs/formats/shapes.md defines the kinds.
@@ -48,6 +52,14 @@ constexpr std::uint32_t kind_from(Words... words) noexcept
     std::uint32_t kind = 0x811c9dc5;
     (..., (kind = add_to_kind(kind, static_cast<std::uint64_t>(words))));
     return kind;
+}
+
+constexpr std::uint32_t hash_of_name(std::string_view name) noexcept
+{
+    auto hash = kind_from();
+    for (char const c : name)
+        hash = add_to_kind(hash, static_cast<unsigned char>(c));
+    return hash;
 }
 
 template <class T>
@@ -141,6 +153,10 @@ template <class T, class... Others>
 inline constexpr std::uint32_t kind_of_member<std::tuple<T, Others...>> =
     kind_of_member<std::remove_cv_t<T>>;
 
+/// Its address identifies a type. It is not const, because linkers may fold equal constants.
+template <class T>
+inline char type_tag = 0;
+
 /// A value that a `serialize` passes to its archive.
 struct passed_value {
     void const volatile* address;
@@ -148,6 +164,8 @@ struct passed_value {
     std::uint32_t kind;
     std::uint8_t number_size; ///< Its size in memory if it is a single number; otherwise 0.
     void const volatile* place = address; ///< Of its data, if it is a wrapper.
+    std::size_t size = 1;                 ///< Of that data; 0 for an empty class.
+    void const* type = nullptr;           ///< See type_tag. Null for a wrapper.
 };
 
 /// Larger than any object if the part lies before it.
@@ -160,14 +178,21 @@ template <class T>
 passed_value passed_value_of(T const& value, char const* name = nullptr) noexcept
 {
     constexpr bool is_number = (std::is_arithmetic_v<T> || std::is_enum_v<T>)&&sizeof(T) <= 8;
-    return {std::addressof(value), name, kind_of_member<std::remove_cv_t<T>>,
-            static_cast<std::uint8_t>(is_number ? sizeof(T) : 0)};
+    return {std::addressof(value),
+            name,
+            kind_of_member<std::remove_cv_t<T>>,
+            static_cast<std::uint8_t>(is_number ? sizeof(T) : 0),
+            std::addressof(value),
+            std::is_empty_v<T> ? 0 : sizeof(T),
+            &type_tag<std::remove_cv_t<T>>};
 }
 template <class T>
 passed_value passed_value_of(boost::serialization::array_wrapper<T> const& array,
                              char const* name = nullptr) noexcept
 {
-    return {&array, name, kind_from('c'), 0, array.address()};
+    return {&array,          name,
+            kind_from('c'),  0,
+            array.address(), std::max<std::size_t>(array.count(), 1) * sizeof(T)};
 }
 template <class T>
 passed_value passed_value_of(boost::serialization::nvp<T> const& pair,
@@ -176,12 +201,20 @@ passed_value passed_value_of(boost::serialization::nvp<T> const& pair,
     return detail::passed_value_of(pair.const_value(), pair.name());
 }
 
+struct member_info;
+
 /// An object whose `serialize` is about to run.
 struct passed_object {
     void const* address;
     std::size_t size;
     bool has_newest_version;
+    std::span<member_info const> members{}; ///< Empty if they are unknown.
 };
+
+/// The alternatives of a variant, in their order.
+using alternative_list = std::span<std::type_info const* const>;
+template <class... T>
+inline constexpr std::type_info const* alternatives_in[] = {&typeid(T)...};
 
 } // namespace perdure::detail
 

@@ -20,11 +20,16 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -36,8 +41,8 @@ class field_list;
  * copy. So it sees the copy after the whole load, and the order of objects does not matter.
  *
  * A wrong refusal stops a service, so it reports only two things:
- *   - a member of an aggregate that no `serialize` in this process has passed or marked, that has not
- *     its initial value in the original, and has it in all objects of the copy;
+ *   - one of the unseen_members that has not its initial value in the original, and has it in all
+ *     objects of the copy. In a snapshot, a hollow container is only a doubt;
  *   - while an older version is written: a value that only the newest version passes, that is not
  *     the initial one, and that the copy lacks.
  *
@@ -51,12 +56,20 @@ public:
     using field_lister = void (*)(class_checks const&, void const* object, unsigned version,
                                   class_versions const* readers, field_list&);
     struct object {
-        class_checks* checks;
+        class_checks const* checks;
+        std::type_info const* type;
         void const* address;
         std::size_t size;
         std::uint32_t version; ///< The one that is written.
         class_versions const* readers;
         field_lister list_fields;
+    };
+
+    /// What it needs of the further objects of a class.
+    enum class interest : std::uint8_t {
+        none,
+        values, ///< A call of compare() or begin_object(), unless their unseen members are initial.
+        calls,  ///< A call of begin_object().
     };
 
     member_watch() = default;
@@ -72,36 +85,59 @@ public:
 
     bool wants(class_checks const& checks, std::uint32_t version) const noexcept
     {
-        return is_snapshot_ || version < checks.newest_version ||
-               checks.unseen.load(std::memory_order_relaxed) != 0;
+        return is_snapshot_ || version < checks.newest_version || checks.members->all() != 0;
     }
-    /// Returns false if it wants no more objects of the class.
-    bool begin_object(object const& o, std::uint32_t depth);
+    interest begin_object(object const& o, std::uint32_t depth);
     void pass(passed_value const& value, std::uint64_t offset, std::uint32_t depth);
-    void end_object(std::uint32_t depth) noexcept;
+    /// Also forgets deeper objects, which an exception has left open.
+    void end_object(std::uint32_t depth);
     /// The depth of the innermost object that is watched; 0 if there is none.
     std::uint32_t depth() const noexcept;
+    /// Looks for unseen members of the original that have a value.
+    void compare(unseen_members& unseen, std::type_info const& type, object_run const& objects);
 
-    // -- results
+    // -- the check of the copy
 
     /// Whether the loaded copy must be saved.
     bool has_doubts() const noexcept { return notes_ && finds_doubts(); }
     /// The objects from now on are those of the loaded copy.
     void begin_copy() noexcept;
-    /// After the copy. Throws errc::cannot_encode for a member, and errc::unsupported_version for a new field.
-    void refuse_losses() const;
+    /// After the whole copy. Throws errc::unsupported_version if it lacks a new field.
+    void end_copy();
+    /// Throws errc::cannot_encode if the copy lacks a member's value. A caller with a log then keeps that.
+    void refuse_forgotten() const;
 
+    /// For people: the member whose value the copy lacks; empty if there is none.
+    std::string_view forgotten() const noexcept;
+
+    // -- the trial of a snapshot
+
+    /// Whether a class of the program has saved a number from outside its object, with the same
+    /// value in all its sampled objects. That may be the copy of a static counter, which a load
+    /// assigns. So the program must not continue between the save and the trial.
+    bool may_copy_static() const;
     /// Sorted.
     std::vector<place> places() const;
     /// The original is destroyed, so others may get its memory.
     void forget_places() noexcept;
 
+    /// The trial has run before the snapshot was written, or must not run at all.
+    void end_trial() noexcept { needs_trial_ = false; }
+    bool needs_trial() const noexcept { return needs_trial_; }
+    /// @param why  for people; empty if the trial was complete
+    void skip_trial(std::string const& why);
+    /// For people: why the trial has not proved the snapshot; empty if it has.
+    std::string unproven() const;
+
 private:
     class notes;
+    notes& own_notes();
     bool finds_doubts() const noexcept;
+    [[gnu::cold]] void note_changed(unseen_members& unseen, std::type_info const& type,
+                                    object_run const& objects, member_bits changed);
 
     std::shared_ptr<notes> notes_; ///< Null until there are any.
-    bool is_snapshot_ = false;
+    bool is_snapshot_ = false, needs_trial_ = true;
 };
 
 /// Takes bytes, and forgets them.
@@ -113,9 +149,9 @@ private:
     std::array<std::byte, 1024> buffer_;
 };
 
-/// Ends the check of a value. `save(byte_sink&)` saves the loaded copy. Throws as refuse_losses.
+/// Finds the losses of a value. `save(byte_sink&)` saves the loaded copy. Throws as end_copy.
 template <class Save>
-void check_copy(member_watch* original, Save const& save)
+void watch_copy(member_watch* original, Save const& save)
 {
     if (original == nullptr || !original->has_doubts())
         return;
@@ -127,7 +163,16 @@ void check_copy(member_watch* original, Save const& save)
     } catch (...) { // A part of the copy proves nothing.
         return;
     }
-    original->refuse_losses();
+    original->end_copy();
+}
+
+/// The same, but it also throws as refuse_forgotten.
+template <class Save>
+void check_copy(member_watch* original, Save const& save)
+{
+    watch_copy(original, save);
+    if (original != nullptr)
+        original->refuse_forgotten();
 }
 
 #if PERDURE_SNAPSHOT_BODIES
@@ -135,19 +180,31 @@ class member_watch::notes {
 public:
     // These bound the work on a snapshot, which may hold up the loop.
     static constexpr std::uint64_t watched_max = 32, lowered_max = 1024, calls_max = 4096,
-                                   places_max = 65536;
+                                   places_max = 65536, outside_max = 64;
 
-    /// The sums of each member's digests, over all objects of a class.
-    struct totals {
-        std::uint64_t objects = 0;
-        std::array<std::uint64_t, member_list::size_max> digests{};
-    };
     using field_key = std::pair<std::size_t, std::uint64_t>;
+    /// Numbers from outside an object: the call that has passed each, and its bits. Sorted.
+    using outside_numbers = std::vector<std::pair<std::uint32_t, std::uint64_t>>;
 
     struct known_class {
-        class_checks* checks = nullptr;
+        unseen_members* unseen = nullptr;
+        std::type_info const* type = nullptr;
         std::uint64_t objects = 0;
-        totals original, copy;
+        std::optional<outside_numbers> outside; ///< Those that all sampled objects have in common.
+
+        member_list members;
+        member_bits changed = 0; ///< They have a value in the original.
+        member_bits solid = 0;   ///< The same, and it is not hollow.
+        bool has_copy = false;
+
+        member_bits doubted() const noexcept { return changed & unseen->all(); }
+        std::string name() const { return boost::core::demangle(type->name()); }
+        std::string name_of_first(member_bits set) const
+        {
+            auto const i = static_cast<std::size_t>(std::countr_zero(set));
+            return *members[i].name != 0 ? '\'' + std::string(members[i].name) + '\''
+                                         : std::to_string(i + 1) + " (counted from 1)";
+        }
 
         // For a class whose older version is written.
         std::uint32_t version = 0;
@@ -158,32 +215,28 @@ public:
         std::multimap<field_key, std::string> filled; ///< With their names. The copy removes them.
     };
     struct open_object {
-        class_checks* checks;
+        unseen_members* unseen;
+        std::type_info const* type;
         void const* address;
         std::size_t size;
-        std::uint32_t depth, calls;
-        member_list list;
+        std::uint32_t depth;
+        bool is_compared; ///< At its end, when its saved members are known.
+        std::uint32_t calls = 0;
+        outside_numbers outside{};
     };
-    using initial_object = std::unique_ptr<void, void (*)(void*)>;
 
-    static void see(class_checks& checks, std::size_t member) noexcept
+    known_class& known(unseen_members& unseen, std::type_info const& type)
     {
-        checks.unseen.fetch_and(~(std::uint32_t{1} << member), std::memory_order_relaxed);
+        auto& found = classes[reinterpret_cast<std::uintptr_t>(&unseen)];
+        found.unseen = &unseen;
+        found.type = &type;
+        return found;
     }
 
-    static void add_members(object const& o, member_list& list, totals& to)
+    void drop_deeper(std::uint32_t depth) noexcept
     {
-        o.checks->list(o.address, list);
-        ++to.objects;
-        std::uint32_t comparable = 0;
-        for (std::size_t i = 0; i != list.size; ++i) {
-            auto const& member = list.members[i];
-            to.digests[i] += member.digest;
-            if (member.size != 0 && offset_in(o.address, member.address) < o.size)
-                comparable |= std::uint32_t{1} << i;
-        }
-        if ((list.wanted & ~comparable) != 0)
-            o.checks->unseen.fetch_and(comparable, std::memory_order_relaxed);
+        while (!open.empty() && open.back().depth > depth)
+            open.pop_back();
     }
 
     static std::vector<field_list::field> fields_of(object const& o, void const* address,
@@ -207,11 +260,13 @@ public:
         if (!std::exchange(known.has_fields, true)) {
             known.version = o.version;
             known.readers = *o.readers;
-            initial_object const first(o.checks->make(), o.checks->destroy);
+            using made = std::unique_ptr<void, void (*)(void*)>;
+            auto const& initial = o.checks->initial;
+            made const first(initial.make(), initial.destroy);
             for (auto const& f : fields_of(o, first.get(), o.version, known))
                 if (f.offset != field_list::outside)
                     known.old_offsets.push_back(f.offset);
-            initial_object const second(o.checks->make(), o.checks->destroy);
+            made const second(initial.make(), initial.destroy);
             for (auto const& f : fields_of(o, second.get(), newest, known))
                 known.initial.emplace_back(f.offset, f.digest);
             std::sort(known.initial.begin(), known.initial.end());
@@ -231,84 +286,99 @@ public:
         }
     }
 
-    /// The number of the first forgotten member, from 1; 0 if there is none.
-    static std::size_t forgotten_member(class_checks& checks, known_class const& known)
-    {
-        member_list list(checks.unseen.load(std::memory_order_relaxed));
-        if (list.wanted == 0 || known.original.objects == 0 || known.copy.objects == 0)
-            return 0;
-        checks.list(initial_object(checks.make(), checks.destroy).get(), list);
-        for (std::size_t i = 0; i != list.size; ++i) {
-            auto const is_initial = [&](totals const& all) {
-                return all.digests[i] == all.objects * list.members[i].digest;
-            };
-            if ((list.wanted >> i & 1) == 0)
-                continue;
-            if (!is_initial(known.copy))
-                see(checks, i); // A load rebuilds it, or each object gets another initial value.
-            else if (!is_initial(known.original))
-                return i + 1;
-        }
-        return 0;
-    }
-
-    id_map<std::uintptr_t, known_class> classes; ///< By the address of their checks.
+    id_map<std::uintptr_t, known_class> classes; ///< By the address of their unseen_members.
     std::vector<open_object> open;
     std::vector<place> places;
     bool is_copy = false;
+    std::string forgotten, hollow, untried; ///< For people.
 };
 
-PERDURE_DECL bool member_watch::begin_object(object const& o, std::uint32_t depth)
+PERDURE_DECL member_watch::notes& member_watch::own_notes()
 {
     if (!notes_)
         notes_ = new_shared<notes>();
-    auto& n = *notes_;
-    auto& known = n.classes[reinterpret_cast<std::uintptr_t>(o.checks)];
-    known.checks = o.checks;
-    ++known.objects;
-    auto const is_among = [&](std::uint64_t first) {
-        return !is_snapshot_ || n.is_copy || known.objects <= first;
-    };
-    bool const is_lowered = o.version < o.checks->newest_version;
-    bool const has_fields =
-        n.is_copy ? !known.filled.empty() : is_lowered && is_among(notes::lowered_max);
-    if (has_fields)
-        n.add_fields(o, known);
+    return *notes_;
+}
 
-    member_list list(is_lowered ? 0 : o.checks->unseen.load(std::memory_order_relaxed));
-    if (list.wanted != 0)
-        notes::add_members(o, list, n.is_copy ? known.copy : known.original);
-    bool const wants_places = is_snapshot_ && !n.is_copy;
-    bool const is_watched = (list.wanted != 0 || wants_places) && is_among(notes::watched_max);
-    if (is_watched) {
-        end_object(depth);
-        n.open.push_back({o.checks, o.address, o.size, depth, 0, list});
+PERDURE_DECL member_watch::interest member_watch::begin_object(object const& o, std::uint32_t depth)
+{
+    auto& unseen = *o.checks->members;
+    bool const is_lowered = o.version < o.checks->newest_version;
+    bool const is_copy = notes_ && notes_->is_copy;
+    bool is_followed = !is_lowered && !is_copy && unseen.wants_save();
+    bool has_fields = false;
+    if (is_snapshot_ || is_lowered || is_copy) { // Otherwise a command needs no notes.
+        auto& n = own_notes();
+        auto& known = n.known(unseen, *o.type);
+        ++known.objects;
+        has_fields = is_copy ? !known.filled.empty()
+                             : is_lowered && (!is_snapshot_ || known.objects <= notes::lowered_max);
+        if (has_fields)
+            n.add_fields(o, known);
+        if (is_copy) {
+            known.has_copy = true;
+            // A load rebuilds these, or each object gets another initial value.
+            unseen.see(unseen.changed({o.address, o.size}, known.doubted(), hollow_is::filled));
+            is_followed = known.doubted() != 0;
+        } else if (is_snapshot_ && known.objects <= notes::watched_max) {
+            is_followed = true;
+        }
     }
-    return is_watched || has_fields || list.wanted != 0;
+    bool const is_compared = !is_lowered && !is_copy && unseen.all() != 0;
+    if (is_followed) {
+        auto& n = own_notes();
+        n.drop_deeper(depth - 1);
+        n.open.push_back({&unseen, o.type, o.address, o.size, depth, is_compared});
+    } else if (is_compared) {
+        compare(unseen, *o.type, {o.address, o.size});
+    }
+    return is_followed || has_fields ? interest::calls
+           : is_compared             ? interest::values
+                                     : interest::none;
 }
 
 PERDURE_DECL void member_watch::pass(passed_value const& value, std::uint64_t offset,
                                      std::uint32_t depth)
 {
+    if (notes_)
+        notes_->drop_deeper(depth);
     if (depth == 0 || this->depth() != depth)
         return;
     auto& n = *notes_;
     auto& o = n.open.back();
     if (offset_in(o.address, value.place) < o.size) {
-        for (std::size_t i = 0; i != o.list.size; ++i)
-            if (auto const& m = o.list.members[i]; offset_in(m.address, value.place) < m.size)
-                notes::see(*o.checks, i);
-    } else if (is_snapshot_ && !n.is_copy && n.places.size() != notes::places_max) {
-        n.places.emplace_back(offset, reinterpret_cast<std::uintptr_t>(value.place));
+        if (o.unseen->all() != 0)
+            o.unseen->see(members_in(o.unseen->list(o.address), o.address, value));
+    } else if (is_snapshot_ && !n.is_copy) {
+        if (n.places.size() != notes::places_max)
+            n.places.emplace_back(offset, reinterpret_cast<std::uintptr_t>(value.place));
+        if (value.number_size != 0 && o.outside.size() != notes::outside_max)
+            std::memcpy(&o.outside.emplace_back(o.calls, 0).second,
+                        const_cast<void const*>(value.address), value.number_size);
     }
-    if (++o.calls == notes::calls_max && is_snapshot_ && !n.is_copy)
+    if (++o.calls == notes::calls_max && !n.is_copy)
         end_object(depth);
 }
 
-PERDURE_DECL void member_watch::end_object(std::uint32_t depth) noexcept
+PERDURE_DECL void member_watch::end_object(std::uint32_t depth)
 {
-    while (notes_ && !notes_->open.empty() && notes_->open.back().depth >= depth)
-        notes_->open.pop_back();
+    if (notes_)
+        notes_->drop_deeper(depth);
+    if (depth == 0 || this->depth() != depth)
+        return;
+    auto& n = *notes_;
+    auto o = std::move(n.open.back());
+    n.open.pop_back();
+    if (o.is_compared)
+        compare(*o.unseen, *o.type, {o.address, o.size});
+    if (!is_snapshot_ || n.is_copy)
+        return;
+    if (auto& common = n.known(*o.unseen, *o.type).outside)
+        std::erase_if(*common, [&o](auto const& number) {
+            return !std::binary_search(o.outside.begin(), o.outside.end(), number);
+        });
+    else
+        common = std::move(o.outside);
 }
 
 PERDURE_DECL std::uint32_t member_watch::depth() const noexcept
@@ -316,11 +386,27 @@ PERDURE_DECL std::uint32_t member_watch::depth() const noexcept
     return !notes_ || notes_->open.empty() ? 0 : notes_->open.back().depth;
 }
 
+PERDURE_DECL void member_watch::compare(unseen_members& unseen, std::type_info const& type,
+                                        object_run const& objects)
+{
+    if (auto const changed = unseen.changed(objects, unseen.all(), hollow_is::filled))
+        note_changed(unseen, type, objects, changed);
+}
+
+PERDURE_DECL void member_watch::note_changed(unseen_members& unseen, std::type_info const& type,
+                                             object_run const& objects, member_bits changed)
+{
+    auto& known = own_notes().known(unseen, type);
+    known.members = unseen.list(objects.first);
+    known.changed |= changed;
+    known.solid |=
+        is_snapshot_ ? unseen.changed(objects, changed & ~known.solid, hollow_is::empty) : changed;
+}
+
 PERDURE_DECL bool member_watch::finds_doubts() const noexcept
 {
     for (auto const& [address, known] : notes_->classes)
-        if (!known.filled.empty() || (known.original.objects != 0 &&
-                                      known.checks->unseen.load(std::memory_order_relaxed) != 0))
+        if (!known.filled.empty() || known.doubted() != 0)
             return true;
     return false;
 }
@@ -330,27 +416,76 @@ PERDURE_DECL void member_watch::begin_copy() noexcept
     notes_->is_copy = true;
 }
 
-PERDURE_DECL void member_watch::refuse_losses() const
+PERDURE_DECL void member_watch::end_copy()
 {
-    auto const refuse = [](errc why, std::string const& text) {
-        throw boost::system::system_error(
-            explained(why, text + ", or mark it with perdure::unsaved"));
+    auto& n = *notes_;
+    // The classes have no fixed order, but the text must not change from snapshot to snapshot.
+    auto const keep_first = [](std::string& kept, std::string text) {
+        if (kept.empty() || text < kept)
+            kept = std::move(text);
     };
-    for (auto const& [address, known] : notes_->classes) {
-        auto* const checks = known.checks;
-        auto const name = [type = checks->type] { return boost::core::demangle(type->name()); };
+    for (auto const& [address, known] : n.classes) {
         if (!known.filled.empty())
-            refuse(errc::unsupported_version,
-                   "class " + name() + " is written in version " + std::to_string(known.version) +
-                       ", which drops value " + known.filled.begin()->second +
-                       " of its serialize; leave that field at its initial value until all "
-                       "programs read it");
-        if (auto const member = notes::forgotten_member(*checks, known); member != 0)
-            refuse(errc::cannot_encode, "class " + name() + " loses its member " +
-                                            std::to_string(member) +
-                                            " (counted from 1), because serialize never saves it; "
-                                            "save it");
+            throw boost::system::system_error(
+                explained(errc::unsupported_version,
+                          "class " + known.name() + " is written in version " +
+                              std::to_string(known.version) + ", which drops value " +
+                              known.filled.begin()->second +
+                              " of its serialize; leave that field at its initial value until all "
+                              "programs read it, or mark it with perdure::unsaved"));
+        auto const lost = known.has_copy ? known.doubted() : 0;
+        if ((lost & known.solid) != 0)
+            keep_first(n.forgotten, "class " + known.name() + " loses its member " +
+                                        known.name_of_first(lost & known.solid) +
+                                        ", because serialize never saves it; save it, or mark it "
+                                        "with perdure::unsaved");
+        else if (lost != 0)
+            keep_first(n.hollow,
+                       "class " + known.name() + " does not save its member " +
+                           known.name_of_first(lost) +
+                           ", whose entries are all empty; if a load rebuilds it, mark it "
+                           "with perdure::unsaved");
     }
+}
+
+PERDURE_DECL void member_watch::refuse_forgotten() const
+{
+    if (!forgotten().empty())
+        throw boost::system::system_error(explained(errc::cannot_encode, notes_->forgotten));
+}
+
+PERDURE_DECL std::string_view member_watch::forgotten() const noexcept
+{
+    return notes_ ? notes_->forgotten : std::string_view();
+}
+
+PERDURE_DECL bool member_watch::may_copy_static() const
+{
+    if (!notes_)
+        return false;
+    for (auto const& [address, known] : notes_->classes) {
+        if (!known.outside || known.outside->empty())
+            continue;
+        auto const name = known.name();
+        if (!name.starts_with("perdure::") && !name.starts_with("boost::") &&
+            !name.starts_with("std::"))
+            return true;
+    }
+    return false;
+}
+
+PERDURE_DECL void member_watch::skip_trial(std::string const& why)
+{
+    if (!why.empty())
+        own_notes().untried = "the trial load was skipped, because " + why;
+}
+
+PERDURE_DECL std::string member_watch::unproven() const
+{
+    if (!notes_)
+        return {};
+    auto const& n = *notes_;
+    return !n.untried.empty() ? n.untried : !n.forgotten.empty() ? n.forgotten : n.hollow;
 }
 
 PERDURE_DECL std::vector<member_watch::place> member_watch::places() const

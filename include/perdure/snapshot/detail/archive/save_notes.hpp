@@ -29,6 +29,8 @@ public:
         shapes_ = watch.take_record();
     }
 
+    member_watch& members() noexcept { return members_; }
+
     /// Gives the notes to the sink that gets the value's bytes.
     void pass_to(byte_sink& sink) const
     {

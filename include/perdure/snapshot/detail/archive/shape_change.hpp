@@ -89,16 +89,25 @@ public:
         return {};
     }
 
-    /// The same names in another order. That does no harm while their values are equal.
+    /// Some members have changed places. That does no harm while their values are equal.
     shape_change other_order() const
     {
-        if (!std::is_permutation(saved_.begin(), saved_.end(), loaded_.begin(), loaded_.end(),
-                                 [](auto const& a, auto const& b) { return a.name == b.name; }))
+        if (saved_.size() != loaded_.size())
             return {};
+        auto const has = [](std::vector<member_shape> const& all, std::uint16_t name) {
+            return name != 0 && std::ranges::contains(all, name, &member_shape::name);
+        };
         std::vector<std::size_t> moved;
+        std::vector<std::uint16_t> then, now;
         for (std::size_t i = 0; i != loaded_.size(); ++i)
-            if (loaded_[i].name != saved_[i].name && loaded_[i].name != 0)
+            if (loaded_[i].name != saved_[i].name && has(saved_, loaded_[i].name) &&
+                has(loaded_, saved_[i].name)) {
                 moved.push_back(i);
+                then.push_back(saved_[i].name);
+                now.push_back(loaded_[i].name);
+            }
+        if (!std::is_permutation(then.begin(), then.end(), now.begin()))
+            return {};
         auto const& members = object_.members;
         auto const any = [&moved](auto is_so) {
             for (auto const i : moved)

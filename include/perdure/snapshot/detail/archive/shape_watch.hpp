@@ -5,12 +5,16 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_SHAPE_WATCH_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/archive/alternative_shape.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
+#include <perdure/snapshot/detail/archive/member_list.hpp>
 #include <perdure/snapshot/detail/archive/object_shape.hpp>
 #include <perdure/snapshot/detail/archive/shape_change.hpp>
+#include <perdure/snapshot/detail/archive/unseen_members.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <set>
@@ -21,8 +25,8 @@
 
 namespace perdure::detail {
 
-/* Watches the first objects of each class pass through an archive. It either records their shapes,
- * or compares them with a record.
+/* Watches the first objects of each class pass through an archive, and the first of each alternative
+ * of a variant. It either records their shapes, or compares them with a record.
  *
  * A record describes bytes, not classes: "the object at offset 40 saved an integer at offset 48".
  * So the names of classes do not matter, and members that are saved only sometimes cannot differ.
@@ -49,10 +53,16 @@ public:
 
     /// Returns false if enough objects of the class were seen.
     bool begin_object(class_table::entry const& type, passed_object const& object,
-                      std::uint64_t offset, std::uint32_t depth);
+                      unseen_members const& members, std::uint64_t offset, std::uint32_t depth);
     void begin_member(passed_value const& value, std::uint64_t offset, std::uint32_t depth);
     void copied(std::span<std::byte const> bytes, number_type type, std::uint64_t offset,
                 std::uint32_t depth);
+    /// `offset` is that of the variant's index.
+    void alternative(alternative_list all, std::size_t index, std::uint64_t offset)
+    {
+        if (compares_ ? origin + offset >= next_alternative_ : recent(&all[index]) != &all[index])
+            watch_alternative(all, index, origin + offset);
+    }
     /// See seen_object::is_split.
     void note_split(std::uint32_t depth) noexcept
     {
@@ -77,7 +87,7 @@ public:
     /// Takes the record of another watch, whose archive is copied into this one's sink.
     void adopt(std::span<std::byte const> record);
 
-    /// One for each class.
+    /// One for each class, and for each alternative.
     std::vector<shape_change> const& changes() const noexcept { return changes_; }
 
     /// With a cipher's tag, a record fits into the longest header of a snapshot.
@@ -96,6 +106,14 @@ private:
         std::size_t change = 0; ///< Its place in changes_, from 1.
     };
 
+    /// A cache in front of known_alternatives_.
+    void const*& recent(std::type_info const* const* alternative) noexcept
+    {
+        return recent_[reinterpret_cast<std::uintptr_t>(alternative) / sizeof(void*) %
+                       recent_.size()];
+    }
+    [[gnu::cold]] void watch_alternative(alternative_list all, std::size_t index,
+                                         std::uint64_t offset);
     void drop_deeper(std::uint32_t depth);
     void record(open_object&& object);
     void compare(open_object const& object);
@@ -106,9 +124,13 @@ private:
     std::vector<open_object> open_;
 
     std::set<std::uint32_t> known_members_;
-    std::vector<std::vector<object_shape>> recorded_; ///< By their number within their class.
+    std::set<void const*> known_alternatives_;
+    std::array<void const*, 64> recent_{};
+    /// The alternatives, and then the objects by their number within their class.
+    std::vector<std::vector<object_shape>> recorded_;
 
     std::vector<object_shape> saved_;
+    std::uint64_t next_alternative_ = 0; ///< No saved one lies before this offset.
     std::vector<shape_change> changes_;
 };
 
@@ -126,7 +148,8 @@ PERDURE_DECL shape_watch::shape_watch(std::span<std::byte const> record)
 PERDURE_DECL shape_watch::~shape_watch() = default;
 
 PERDURE_DECL bool shape_watch::begin_object(class_table::entry const& type,
-                                            passed_object const& object, std::uint64_t offset,
+                                            passed_object const& object,
+                                            unseen_members const& members, std::uint64_t offset,
                                             std::uint32_t depth)
 {
     auto const* known = class_numbers_.find(type.key, *type.type);
@@ -140,6 +163,7 @@ PERDURE_DECL bool shape_watch::begin_object(class_table::entry const& type,
     ++classes_[known->version].objects;
     drop_deeper(depth - 1);
     open_.push_back({{{origin + offset, depth}, {}, type.type, object}, known->version});
+    open_.back().passed.members = members.list(object.address);
     return true;
 }
 
@@ -156,13 +180,12 @@ PERDURE_DECL void shape_watch::begin_member(passed_value const& value, std::uint
     object.wants_bytes = offset_in(object.passed.address, address) < object.passed.size;
     if (!object.wants_bytes)
         return;
-    std::string name = value.name != nullptr ? value.name : "";
-    auto hash = kind_from();
-    for (char const c : name)
-        hash = add_to_kind(hash, static_cast<unsigned char>(c));
+    std::string name = value.name != nullptr
+                           ? value.name
+                           : name_in(object.passed.members, object.passed.address, value);
     auto const fold = [](std::uint32_t h) { return static_cast<std::uint16_t>(h % 0xffff + 1); };
-    object.shape.members.push_back(
-        {origin + offset, fold(value.kind), name.empty() ? std::uint16_t{0} : fold(hash)});
+    object.shape.members.push_back({origin + offset, fold(value.kind),
+                                    name.empty() ? std::uint16_t{0} : fold(hash_of_name(name))});
     object.members.push_back({address, std::move(name), object.calls, value.number_size});
 }
 
@@ -204,6 +227,27 @@ PERDURE_DECL void shape_watch::end_object(std::uint32_t depth)
     compares_ ? compare(object) : record(std::move(object));
 }
 
+PERDURE_DECL void shape_watch::watch_alternative(alternative_list all, std::size_t index,
+                                                 std::uint64_t offset)
+{
+    if (!compares_) {
+        if (known_alternatives_.insert(recent(&all[index]) = &all[index]).second) {
+            recorded_.resize(std::max<std::size_t>(recorded_.size(), 1));
+            recorded_[0].push_back(shape_of_alternative(all, index, offset));
+        }
+        return;
+    }
+    next_alternative_ = UINT64_MAX;
+    for (auto const& saved : saved_) {
+        if (!is_alternative(saved) || saved.offset < offset)
+            continue;
+        if (saved.offset > offset)
+            next_alternative_ = (std::min)(next_alternative_, saved.offset);
+        else if (auto change = compare_alternative(saved, all, index); change.is_misread)
+            changes_.push_back(std::move(change));
+    }
+}
+
 PERDURE_DECL void shape_watch::drop_deeper(std::uint32_t depth)
 {
     while (this->depth() > depth)
@@ -227,7 +271,7 @@ PERDURE_DECL void shape_watch::record(open_object&& object)
     }
     if (!is_new)
         return;
-    std::size_t const rank = classes_[object.class_number].recorded++;
+    std::size_t const rank = ++classes_[object.class_number].recorded;
     if (recorded_.size() <= rank)
         recorded_.resize(rank + 1);
     recorded_[rank].push_back(std::move(object.shape));

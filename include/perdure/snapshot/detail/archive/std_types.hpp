@@ -102,8 +102,8 @@ inline constexpr bool may_be_named = std::is_class_v<T>;
 template <class C, class R, class A>
 inline constexpr bool may_be_named<std::basic_string<C, R, A>> = false;
 
-// What a smart pointer may point to in an archive. A character is most likely the first of a C
-// string, whose others would be lost.
+// The types that a saved smart pointer may point to. A pointer to a character may begin a C string,
+// and saving it would keep only that first character.
 template <class T>
 concept pointee = std::is_object_v<T> && !std::is_array_v<T> &&
                   !std::is_same_v<std::remove_cv_t<T>, char> &&

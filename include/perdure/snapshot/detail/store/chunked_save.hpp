@@ -11,6 +11,7 @@
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store/store_state.hpp>
 #include <perdure/snapshot/detail/store/writer.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 
 #include <boost/assert.hpp>
 
@@ -204,7 +205,7 @@ protected:
 
     /// A job that may refuse the chunks, before the first is written. Other jobs do not wait for it.
     shared_function<void(error_code&)> check_;
-    std::string untried_; ///< Why that job has given up its trial load.
+    std::function<void(byte_source&)> trial_;
 
 private:
     static constexpr std::uint32_t first_user_codec = 1000;
@@ -280,7 +281,10 @@ private:
         auto* original = &members_;
         auto const load = [&](byte_source& partition) {
             context_of(partition).original = std::exchange(original, nullptr);
-            trial_(partition);
+            if (members_.needs_trial())
+                return trial_(partition);
+            while (!partition.next().empty()) { // The stored bytes must still be intact.
+            }
         };
         why_ = state_->catalogue.trial(info_.id, load, ec);
     }
@@ -313,8 +317,12 @@ private:
             state_->kept = std::move(kept_);
             state_->keys = std::move(keys_);
         }
-        if (!ec && !untried_.empty())
-            info_.detail = "the trial load was skipped, because " + untried_;
+        if (!ec)
+            info_.detail = members_.unproven();
+        // A store has no list of problems, and most callers look only at the error.
+        if (!ec && !members_.forgotten().empty() && prints_problems(state_->world) &&
+            !std::exchange(state_->has_warned, true))
+            print_problem("snapshot_store", std::string(members_.forgotten()));
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
         state_->ended(*this);
@@ -322,7 +330,6 @@ private:
     }
 
     // A running job owns these members.
-    std::function<void(byte_source&)> trial_;
     std::optional<std::uint32_t> partitions_;
     std::shared_ptr<typename State::upload_type> writer_; ///< Closing the store drops it.
     bool has_log_;

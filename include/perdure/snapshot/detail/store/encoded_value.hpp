@@ -7,15 +7,19 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/save_notes.hpp>
+#include <perdure/snapshot/detail/store/memory_trial.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 
 #include <cstddef>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -23,11 +27,15 @@ namespace perdure::detail {
 /// the store the same bytes, or the same failure, once.
 class encoded_value final : public snapshot_value, private byte_sink {
 public:
-    /// @param readers  see portable_oarchive::write_for
-    encoded_value(snapshot_value const& value, class_versions const* readers)
+    /// @param usual_trial  see snapshot_engine::trial
+    encoded_value(snapshot_value const& value, snapshot_engine const& store,
+                  std::function<void(byte_source&)> const& usual_trial)
     {
         try {
-            notes_.record(*this, readers, [&] { value.encode(*this); });
+            notes_.record(*this, store.written_versions(), [&] { value.encode(*this); });
+            if (notes_.members().may_copy_static())
+                if (auto const trial = store.trial(usual_trial))
+                    try_now(trial);
         } catch (...) {
             thrown_ = std::current_exception();
         }
@@ -51,6 +59,24 @@ public:
     }
 
 private:
+    /// Its text is only the trial's reason.
+    struct refusal : boost::system::system_error {
+        refusal(error_code const& ec, std::string const& why) : system_error(ec), reason(why) {}
+        char const* what() const noexcept override { return reason.what(); }
+        std::runtime_error reason; // Its copies cannot throw.
+    };
+
+    void try_now(std::function<void(byte_source&)> const& trial)
+    {
+        std::vector<std::span<std::byte const>> segments;
+        for (auto const& chunk : chunks_)
+            segments.emplace_back(chunk.bytes());
+        error_code ec;
+        auto const why = try_in_memory(trial, segments, notes_.members(), ec);
+        if (ec)
+            throw refusal(ec, why);
+    }
+
     std::span<std::byte> exchange(std::size_t filled) override
     {
         constexpr std::size_t full = snapshot_format::chunk_size;

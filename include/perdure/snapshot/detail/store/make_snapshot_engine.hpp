@@ -6,6 +6,7 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/snapshot/detail/store/guarded_trial.hpp>
 #include <perdure/snapshot/detail/store/load_operation.hpp>
 #include <perdure/snapshot/detail/store/save_operation.hpp>
 #include <perdure/snapshot/detail/store/sliced_save.hpp>
@@ -56,14 +57,21 @@ public:
     {
         return state_->inventory().held->for_saving();
     }
+    std::function<void(byte_source&)> trial(std::function<void(byte_source&)> usual) const override
+    {
+        if (auto const& own = state_->catalogue.options().trial_load; own || !usual)
+            return own;
+        return [s = state_.get(), usual = std::move(usual)](byte_source& source) {
+            auto* const members = context_of(source).original;
+            members->skip_trial(guarded_trial(usual, source, s->world.blocking_files()));
+        };
+    }
     std::shared_ptr<snapshot_save> save(snapshot_value const& value,
                                         std::function<void(byte_source&)> load) override
     {
-        auto const& own_trial = state_->catalogue.options().trial_load;
-        auto op = new_shared<save_operation<state>>(state_, own_trial);
+        auto op = new_shared<save_operation<state>>(state_, state_->catalogue.options().trial_load);
         op->encode(value);
-        if (load && !own_trial)
-            op->try_before_writing(std::move(load));
+        op->prepare_trial(trial(std::move(load)));
         return op;
     }
     std::shared_ptr<snapshot_save> save(std::vector<std::unique_ptr<slice_source>> sources,

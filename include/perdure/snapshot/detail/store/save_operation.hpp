@@ -6,7 +6,7 @@
 
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/chunked_save.hpp>
-#include <perdure/snapshot/detail/store/guarded_trial.hpp>
+#include <perdure/snapshot/detail/store/memory_trial.hpp>
 
 #include <boost/assert.hpp>
 
@@ -16,8 +16,8 @@
 #include <memory>
 #include <span>
 #include <string>
-#include <string_view>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -51,9 +51,15 @@ public:
     }
 
     /// After encode(). The bytes are in memory, so this trial needs no download from the back end.
-    void try_before_writing(std::function<void(byte_source&)> load)
+    /// @param trial  see snapshot_engine::trial
+    void prepare_trial(std::function<void(byte_source&)> trial)
     {
-        this->check_ = [this, load = std::move(load)](error_code& ec) { try_encoded(load, ec); };
+        if (this->failed_ || !trial || !this->members_.needs_trial())
+            return;
+        if (this->members_.may_copy_static())
+            try_encoded(trial, this->failed_);
+        else if (!this->trial_)
+            this->check_ = [this, trial = std::move(trial)](error_code& ec) { try_encoded(trial, ec); };
     }
 
     // -- bytes that come from elsewhere, once it has started
@@ -80,48 +86,12 @@ public:
     }
 
 private:
-    class encoded_source final : public byte_source {
-    public:
-        explicit encoded_source(fifo<typename save_operation::chunk> const& chunks)
-            : next_(chunks.begin())
-        {
-            for (auto const& c : chunks)
-                rest_ += c.bytes.bytes().size();
-        }
-        std::span<std::byte const> next() override
-        {
-            if (rest_ == 0)
-                return {};
-            std::span<std::byte const> const bytes = next_->bytes.bytes();
-            ++next_;
-            rest_ -= bytes.size();
-            return bytes;
-        }
-        std::uint64_t rest() const override { return rest_; }
-        void failed(std::string_view place) override { where = place; }
-
-        std::string where;
-
-    private:
-        decltype(std::declval<fifo<typename save_operation::chunk> const&>().begin()) next_;
-        std::uint64_t rest_ = 0;
-    };
-
-    /// A file job.
-    void try_encoded(std::function<void(byte_source&)> const& load, error_code& ec)
+    void try_encoded(std::function<void(byte_source&)> const& trial, error_code& ec)
     {
-        encoded_source source(this->chunks_);
-        context_of(source).original = &this->members_;
-        std::string said;
-        translate_encode(
-            [&] {
-                this->untried_ = guarded_trial(load, source, this->state_->world.blocking_files());
-            },
-            ec, &said);
-        if (ec && ec != boost::system::errc::not_enough_memory)
-            ec = errc::cannot_decode;
-        if (ec)
-            this->detail_ = with_place(said, source.where);
+        std::vector<std::span<std::byte const>> segments;
+        for (auto const& c : this->chunks_)
+            segments.emplace_back(c.bytes.bytes());
+        this->detail_ = try_in_memory(trial, segments, this->members_, ec);
     }
 
     void go_on() { this->writing_ ? produce() : this->write_next(); }

@@ -93,6 +93,10 @@ public:
     virtual void share_nothing() = 0;
     /// The class versions in which to encode a value now; null: the newest. Any thread may call it.
     virtual class_versions const* written_versions() const noexcept = 0;
+    /// The trial of the options, or else `usual` within the limits of memory; empty if both are. Any
+    /// thread may call it. Use the result only while the store exists.
+    virtual std::function<void(byte_source&)>
+    trial(std::function<void(byte_source&)> usual) const = 0;
     /// Encodes the value before it returns. `load` is its trial, unless the options have one or it is empty.
     virtual std::shared_ptr<snapshot_save> save(snapshot_value const&,
                                                 std::function<void(byte_source&)> load) = 0;
@@ -109,7 +113,8 @@ public:
                                                         std::uint64_t log_start) = 0;
     virtual std::shared_ptr<snapshot_load> settle() = 0;
     /// Calls `encode` off the loop, with a sink that leads to the file, and then `encoded` on the loop.
-    /// It calls neither if the save ends before that. If `encoded` is empty, nobody waits for the
+    /// It calls neither if the save ends before that. Nor does it call `encoded` if the value must not
+    /// change until its trial has ended: see member_watch::may_copy_static. If `encoded` is empty, nobody waits for the
     /// encoding, so the save gives way to other writers of its disk.
     virtual std::shared_ptr<snapshot_save> stream(shared_function<void(byte_sink&)> encode,
                                                   shared_function<void()> encoded) = 0;

@@ -65,6 +65,7 @@ public:
     bool shares_nothing = false; // In the next save. Only file jobs may tell the catalogue.
     bool has_log = false;        // Only then is `kept` maintained.
     bool has_no_lock = false;    // Its owner guards the directory.
+    bool has_warned = false;     // Of a forgotten member.
     positions kept;
     kept_keys keys; // Of the same snapshots.
 

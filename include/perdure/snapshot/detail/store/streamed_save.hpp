@@ -59,8 +59,9 @@ private:
             },
             [this, self = this->shared_from_this()](error_code ec) {
                 is_whole_ = true;
+                bool const may_continue = ec || !this->members_.may_copy_static();
                 this->written(ec);
-                if (encoded_)
+                if (encoded_ && may_continue)
                     encoded_();
             });
     }
