@@ -218,7 +218,7 @@ struct forgets_container {
     std::map<long, long> done;
     void add(long job) { waiting.insert(job); }
     void end(long job) { done[job] = static_cast<long>(waiting.erase(job)); }
-    long sum() const { return 1 + std::ssize(done); }
+    long sum() const { return 1 + static_cast<long>(done.size()); }
     void serialize(auto& archive, unsigned) { archive& waiting; }
 };
 

@@ -128,7 +128,7 @@ struct by_name {
     std::multimap<std::string, long> all;
     void add(long job) { all.emplace(std::to_string(job), job); }
     void end(long job) { all.erase(std::to_string(job)); }
-    long sum() const { return std::ssize(all); }
+    long sum() const { return static_cast<long>(all.size()); }
 };
 struct running_total {
     long total = 0;
@@ -154,7 +154,7 @@ struct lru_cache {
     std::map<long, std::list<long>::iterator> places;
     void add(long job) { places[job] = order.insert(order.end(), job); }
     void end(long job) { order.erase(places.extract(job).mapped()); }
-    long sum() const { return sum_of(order) + std::ssize(places); }
+    long sum() const { return sum_of(order) + static_cast<long>(places.size()); }
     void serialize(auto& archive, unsigned)
     {
         archive& order;
@@ -348,7 +348,7 @@ struct ring_buffer {
     unsigned first = 0, last = 0;
     void add(long job) { slots[last++ % 16] = job; }
     void end(long) { ++first; }
-    long sum() const { return first == last ? first : slots[first % 16]; }
+    long sum() const { return first == last ? static_cast<long>(first) : slots[first % 16]; }
     void serialize(auto& archive, unsigned)
     {
         archive& first& last& boost::serialization::make_array(slots, 16);

@@ -231,16 +231,19 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
         }
     };
     disk d;
+    std::optional<perdure::detail::snapshot_trials> trials;
+    bool has_history = false;
     auto const is_skipped = [&](std::int64_t factor, std::function<void()> const& at_end) {
         std::int64_t left = 100'000'000;
         swelling const codec{d, left, factor, at_end};
         codec.report();
         std::vector<std::byte> const encoded(100'000);
         perdure::memory_source source(encoded);
-        perdure::detail::snapshot_trials trials;
-        trials.run(codec, source, disk_files(d));
+        if (!has_history)
+            trials.emplace();
+        trials->run(codec, source, disk_files(d));
         CHECK(left > 10'000'000);
-        return !trials.take_skipped().empty();
+        return !trials->take_skipped().empty();
     };
     auto const succeeds = [] {};
     auto const lacks_memory = [] { throw std::bad_alloc(); };
@@ -252,6 +255,11 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
     CHECK(is_skipped(9000, succeeds));
     CHECK(is_skipped(1, lacks_memory));
     CHECK_THROWS_AS(is_skipped(1, rejects), std::runtime_error);
+    // A lack of memory does not lift a refusal, but a trial that succeeds does.
+    has_history = true;
+    CHECK_THROWS_AS(is_skipped(9000, succeeds), std::runtime_error);
+    CHECK(!is_skipped(1, succeeds));
+    CHECK(is_skipped(9000, succeeds));
     // With plenty of memory, a failed allocation is the fault of the type.
     put_file(d, "/proc/self", "status", "RssAnon: 9000 kB");
     CHECK_THROWS_AS(is_skipped(1, lacks_memory), std::bad_alloc);

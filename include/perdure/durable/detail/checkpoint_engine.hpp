@@ -88,8 +88,6 @@ public:
         options_.trial_load = [own = options_.trial_load,
                                files = world_.blocking_files()](byte_source& source) {
             auto& members = *context_of(source).original;
-            if (!own && source.rest() >= large_trial_bytes)
-                return_free_memory(); // That of the encoded bytes.
             if (own)
                 own(source);
             else

@@ -10,6 +10,7 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/store/guarded_trial.hpp>
 
+#include <exception>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -21,7 +22,7 @@ namespace perdure::detail {
 class snapshot_trials {
 public:
     /// Loads a snapshot and forgets it, or gives up if memory runs short. It blocks, and throws the
-    /// other exceptions of the codec.
+    /// other exceptions of the codec. If it gives up after a refusal, it repeats that refusal.
     template <class Codec, class Files>
     void run(Codec const& codec, byte_source& source, Files files)
     {
@@ -29,10 +30,20 @@ public:
             durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
             codec.decode(from, forgotten);
         };
-        auto why = guarded_trial(load, source, std::move(files));
+        std::string why;
+        try {
+            why = guarded_trial(load, source, std::move(files));
+        } catch (...) {
+            std::lock_guard const lock(mutex_);
+            refusal_ = std::current_exception();
+            throw;
+        }
         if (auto* const members = context_of(source).original)
             members->skip_trial(why);
         std::lock_guard const lock(mutex_);
+        if (!why.empty() && refusal_)
+            std::rethrow_exception(refusal_);
+        refusal_ = nullptr;
         skipped_ = std::move(why);
     }
     /// Why run() has given up since the last call; empty if it has not.
@@ -48,6 +59,7 @@ public:
 private:
     std::mutex mutex_;
     std::string skipped_;
+    std::exception_ptr refusal_; ///< Of the last trial that has reached a verdict.
 };
 
 /// Has the store load snapshots on trial, in its file jobs, unless the program says how. `Codec` is a durable_codec.

@@ -40,6 +40,8 @@ std::string guarded_trial(Load const& load, byte_source& source, Files files)
     };
 
     auto const bytes = source.rest();
+    if (bytes >= large_trial_bytes)
+        return_free_memory(); // That of the encoded bytes.
     // The process has the state already, so a second one fits if the process can double.
     auto const scarce_room = [&] {
         process_memory const memory(files);
