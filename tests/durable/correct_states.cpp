@@ -182,7 +182,7 @@ TEST_CASE("correct states: no check refuses one", "[durable][asio]")
         process<0> first(directory / "first", p.first);
         REQUIRE(!first.opened);
         execute(first, {1, 2, 3, -1, -2, -3});
-        CHECK(first.snapshot() == "");
+        CHECK_THAT(first.snapshot(), Catch::Equals(""));
         auto const problems = first.state.problems();
         REQUIRE(problems.size() == (p.is_doubted ? 1 : 0));
         CHECK((problems.empty() || problems[0].kind == perdure::problem_kind::snapshot_unproven));
@@ -197,7 +197,7 @@ TEST_CASE("correct states: no check refuses one", "[durable][asio]")
         REQUIRE(!upgraded.opened);
         CHECK(upgraded.sum() == model->sum());
         execute(upgraded, {2 - job, job});
-        CHECK(upgraded.snapshot() == "");
+        CHECK_THAT(upgraded.snapshot(), Catch::Equals(""));
         CHECK(upgraded.sum() == model->sum());
         CHECK(upgraded.state.problems().empty());
         CHECK(upgraded.events.empty());
@@ -240,7 +240,7 @@ TEST_CASE("correct states: an inserted alternative refuses the opening", "[durab
     {
         process<0> first(directory.path(), make<history<added, ended>>);
         first.execute({1, -1});
-        CHECK(first.snapshot() == "");
+        CHECK_THAT(first.snapshot(), Catch::Equals(""));
     }
     CHECK(process<0>(directory.path(), make<history<added, event<5>, ended>>).opened ==
           perdure::errc::wrong_type);
@@ -280,10 +280,10 @@ TEST_CASE("correct states: a trial rewinds no static counter", "[durable][asio]"
     static_counter::next_id = 0;
     process<0> p(directory.path(), make<static_counter>);
     p.execute({GENERATE(1L, 5'000'000L)}); // A large state is encoded beside the loop.
-    CHECK(p.snapshot() == "");
+    CHECK_THAT(p.snapshot(), Catch::Equals(""));
     static_counter::trials = 0;
     static_counter::on_save = [&p] { boost::asio::post(p.io, [&p] { p.start(1); }); };
-    CHECK(p.snapshot() == "");
+    CHECK_THAT(p.snapshot(), Catch::Equals(""));
     static_counter::on_save = nullptr;
     CHECK(static_counter::next_id == 2);
     CHECK(static_counter::trials == 1);

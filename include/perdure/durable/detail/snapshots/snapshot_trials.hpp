@@ -22,13 +22,19 @@ namespace perdure::detail {
 class snapshot_trials {
 public:
     /// Loads a snapshot and forgets it, or gives up if memory runs short. It blocks, and throws the
-    /// other exceptions of the codec. If it gives up after a refusal, it repeats that refusal.
+    /// other exceptions of the codec. If memory runs short after a refusal, it repeats that refusal.
     template <class Codec, class Files>
     void run(Codec const& codec, byte_source& source, Files files)
     {
-        auto const load = [&codec](byte_source& from) {
-            durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
-            codec.decode(from, forgotten);
+        bool meets_static = false; // Then no trial can ever lift a refusal.
+        auto const load = [&](byte_source& from) {
+            try {
+                durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
+                codec.decode(from, forgotten);
+            } catch (...) {
+                meets_static = !context_of(from).trial->given_up.empty();
+                throw;
+            }
         };
         std::string why;
         try {
@@ -41,7 +47,7 @@ public:
         if (auto* const members = context_of(source).original)
             members->skip_trial(why);
         std::lock_guard const lock(mutex_);
-        if (!why.empty() && refusal_)
+        if (!why.empty() && refusal_ && !meets_static)
             std::rethrow_exception(refusal_);
         refusal_ = nullptr;
         skipped_ = std::move(why);

@@ -60,7 +60,7 @@ consteval std::string_view declared_name()
 {
     // Without optimization, GCC emits the variable for a class in an unnamed namespace.
     if constexpr (std::is_abstract_v<T> || sizeof(T) > 1 << 20)
-        return {};
+        return {}; // NOLINT(bugprone-branch-clone): the next test does not compile for these.
     else if constexpr (requires {
                            name_at<member_pointer{
                                member_access::address<N>(unborn_of<T>.object)}>();
