@@ -120,7 +120,7 @@ TEST_CASE("members: a store saves a value with a forgotten one, and names it", "
     CHECK(!refusal(forgets<table>{1, {{1, 2}}}).empty());
     CHECK(!refusal(forgets<hard_types::base>{1, {2}}).empty());
 
-    auto const among_many = [](auto many) {
+    auto const among_many = [](auto const& many) {
         CHECK(refusal(many).empty());
         for (auto const place : {2501, 4999}) {
             auto changed = many;

@@ -231,7 +231,8 @@ PERDURE_DECL void shape_watch::watch_alternative(alternative_list all, std::size
                                                  std::uint64_t offset)
 {
     if (!compares_) {
-        if (known_alternatives_.insert(recent(&all[index]) = &all[index]).second) {
+        recent(&all[index]) = &all[index];
+        if (known_alternatives_.insert(&all[index]).second) {
             recorded_.resize(std::max<std::size_t>(recorded_.size(), 1));
             recorded_[0].push_back(shape_of_alternative(all, index, offset));
         }

@@ -153,7 +153,9 @@ PERDURE_DECL member_bits unseen_members::changed(object_run objects, member_bits
                                                  hollow_is hollow)
 {
     auto const* values = values_.load(std::memory_order_acquire);
-    if (values == nullptr && (wanted == 0 || (values = find_values(objects.first)) == nullptr))
+    if (values == nullptr && wanted != 0)
+        values = find_values(objects.first);
+    if (values == nullptr)
         return 0;
     member_bits found = 0;
     for (wanted &= values->comparable; wanted != 0; wanted &= wanted - 1) {
