@@ -231,16 +231,19 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
         }
     };
     disk d;
+    std::optional<perdure::detail::snapshot_trials> trials;
+    bool has_history = false;
     auto const is_skipped = [&](std::int64_t factor, std::function<void()> const& at_end) {
         std::int64_t left = 100'000'000;
         swelling const codec{d, left, factor, at_end};
         codec.report();
         std::vector<std::byte> const encoded(100'000);
         perdure::memory_source source(encoded);
-        perdure::detail::snapshot_trials trials;
-        trials.run(codec, source, disk_files(d));
+        if (!has_history)
+            trials.emplace();
+        trials->run(codec, source, disk_files(d));
         CHECK(left > 10'000'000);
-        return !trials.take_skipped().empty();
+        return !trials->take_skipped().empty();
     };
     auto const succeeds = [] {};
     auto const lacks_memory = [] { throw std::bad_alloc(); };
@@ -252,6 +255,11 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
     CHECK(is_skipped(9000, succeeds));
     CHECK(is_skipped(1, lacks_memory));
     CHECK_THROWS_AS(is_skipped(1, rejects), std::runtime_error);
+    // A lack of memory does not lift a refusal, but a trial that succeeds does.
+    has_history = true;
+    CHECK_THROWS_AS(is_skipped(9000, succeeds), std::runtime_error);
+    CHECK(!is_skipped(1, succeeds));
+    CHECK(is_skipped(9000, succeeds));
     // With plenty of memory, a failed allocation is the fault of the type.
     put_file(d, "/proc/self", "status", "RssAnon: 9000 kB");
     CHECK_THROWS_AS(is_skipped(1, lacks_memory), std::bad_alloc);
@@ -298,6 +306,9 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
             run();
             CHECK(loads == fits);
             CHECK((events == std::vector{perdure::durable_event_kind::trial_skipped}));
+            auto const problems = state.problems();
+            CHECK(std::ranges::count(problems, perdure::problem_kind::snapshot_unproven,
+                                     &perdure::health_problem::kind) == 1 - fits);
         }
         state.async_close(succeeds);
         run();
@@ -327,6 +338,7 @@ TEST_CASE("large states: each snapshot is tried, unless trials are off or it is 
     boost::asio::io_context io;
     perdure::durable_options o{.directory = "d", .trials = {.every = 0}}; // As in docs/state.md.
     o.log.idle_seal_after = {};
+    static_assert(perdure::trial_options().bytes_max == UINT64_MAX); // Only memory limits a trial.
     bool const is_off = GENERATE(false, true);
     if (!is_off)
         o.trials = {};

@@ -62,13 +62,15 @@ enum class problem_kind : std::uint8_t {
     unsafe_founder,
     /// A log_consumer of the state's log makes no progress, so the log grows. The text names it.
     consumer_stuck,
-    /// A replay has given other results than the log shows, but a new `apply_version` or an unsaved
-    /// member may explain that. The problem ends with the next snapshot.
-    results_changed,
     /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
     map_unavailable,
     /// A group has skipped commands that threw while the process that took them was gone.
     skips_unconfirmed,
+    /// The newest snapshot has replaced the log, although its trial load was skipped or has left a doubt.
+    snapshot_unproven,
+    /// A replay has given other results than the log shows, but a new `apply_version` or an unsaved
+    /// member may explain that. The problem ends with the next snapshot.
+    results_changed,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -137,6 +139,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "map_unavailable";
     case problem_kind::skips_unconfirmed:
         return "skips_unconfirmed";
+    case problem_kind::snapshot_unproven:
+        return "snapshot_unproven";
     }
     return {};
 }
