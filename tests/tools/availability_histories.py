@@ -12,6 +12,7 @@ import dataclasses
 import io
 import itertools
 import json
+import os
 import random
 import shlex
 import subprocess
@@ -114,7 +115,7 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
         return json.dumps({"data": {"result": result}}), {s.name: ["--only", f"job={s.name}"] for s in sites}
     clock = rng.choice(CLOCKS)
     title, good, bad = WORDS[0] if layout in ("no titles", "log") else rng.choice(WORDS)
-    key = "2" if layout == "no titles" else rng.choice(("site", "shop floor", "time zone", "size class"))
+    key = "2" if layout == "no titles" else "site" if layout == "log" else rng.choice(("site", "shop floor", "time zone", "size class"))
     flags = {s.name: ["--only", f"{key}={s.name}"] for s in sites}
     titles: list[object] = [rng.choice(("time", "timestamp_utc", "Checked at")), key, title]
     rows: list[list[object]]
@@ -130,8 +131,12 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
         rows = [[start, s.name, end - start] for s in sites for start, end in [*s.outages, (BEGIN, BEGIN)]]
     elif layout == "log":
         titles = ["start", key, "event", "duration (s)"]
-        rows = [[at, s.name, good if up else bad, end - at] for s in sites
-                for (at, up), (end, _) in zip(changes_of(s), [*changes_of(s)[1:], (BEGIN + LENGTH, True)])]
+        rows = []
+        for s in sites:
+            own = [[at, s.name, good if up else bad, end - at] for (at, up), (end, _) in itertools.pairwise([*changes_of(s), (BEGIN + LENGTH, True)])]
+            if not s.is_complete and len(own) > 2:
+                del own[rng.randrange(1, len(own) - 1)]
+            rows += own
     else:
         rows = [[at, s.name, good if up else bad] for s in sites for at, up in (changes_of(s) if layout == "changes" else s.checks)]
         if layout == "changes":
@@ -184,9 +189,12 @@ def answer(tool: str, text: str, flags: list[str], encoding: str = "utf-8") -> t
     return report, said
 
 
-def check_bounds(tool: str, text: str, flags: list[str], down: int, is_exact: bool, error_max: int = 0) -> None:
+def check_bounds(tool: str, text: str, flags: list[str], down: int, is_exact: bool, ends_down: bool = False, jitter: int = 0) -> None:
+    """If the file ends with a failed check, `down` lacks the time that this one stands for."""
     report, said = answer(tool, text, flags)
-    assert report and report["down_seconds"] - error_max <= down <= report["most_down_seconds"] + error_max, f"{down} s were down, but {said}"
+    assert report, f"{down} s were down, but {said}"
+    down += report["interval_seconds"] if ends_down else 0
+    assert report["down_seconds"] - jitter <= down <= report["most_down_seconds"], f"{down} s were down, but {said}"
     assert not is_exact or report["down_seconds"] == report["most_down_seconds"], f"the file is complete, but {said}"
 
 
@@ -194,32 +202,36 @@ def check(tool: str, seed: int) -> None:
     rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
     sites = sites_of(rng, layout)
     text, flags = file_of(rng, layout, sites)
-    any_down, all_down = (len(combine(*(s.seconds_down for s in sites))) for combine in (set.union, set.intersection))
-    if layout == "unnamed sites":  # Only its failures show a site, so each edge of an outage may be off by a round.
-        error_max = sum(2 * s.pace * len(s.outages) for s in sites)
-        for chosen in ([], ["--services", "all"]):
-            check_bounds(tool, text, chosen, any_down, False, error_max)
-        return
-    # A point stands for the step before it, and no check follows the last failure.
-    error_max = {"range query": sites[0].pace, "other word": 900}.get(layout, 0)
-    if layout == "only failures":  # The outages after the last row and before the first are not judged.
+    if layout in ("only failures", "other word"):  # The outages after the last row and before the first are not judged.
         for site in sites:
-            failed = [at for at, up in site.checks if not up]
+            failed = [at for at, up in site.checks if not up or layout == "other word"]
             if len(failed) > 5:
                 down = sum(failed[0] <= at < failed[-1] for at in site.seconds_down)
-                check_bounds(tool, text, flags[site.name], down, False, 3 * site.pace + 10)
+                # The last check of an outage stands for the usual interval, and the good one after it may have come early.
+                check_bounds(tool, text, flags[site.name], down, False, ends_down=True, jitter=6 * (len(site.outages) - 1))
+        return
+    if layout == "range query":  # A point stands for the step before it.
+        for site in sites:
+            site.outages = [(max(start - site.pace, BEGIN), end - site.pace) for start, end in site.outages]
+    any_down = set.union(*(s.seconds_down for s in sites))
+    if layout == "unnamed sites":  # A site shows only by the same failures in five rounds.
+        edges = sorted(at for s in sites for outage in s.outages for at in outage)
+        if all(not sites[0].pace <= b - a < 6 * sites[0].pace for a, b in itertools.pairwise(edges)):
+            for chosen in ([], ["--services", "all"]):
+                check_bounds(tool, text, chosen, len(any_down), False)
         return
     for site in sites:
-        check_bounds(tool, text, flags[site.name], site.down, site.is_complete, error_max)
+        check_bounds(tool, text, flags[site.name], site.down, site.is_complete)
+    is_complete = all(s.is_complete for s in sites)
     if layout in ("incidents", "log"):  # In a list, each outage counts.
-        check_bounds(tool, text, [], any_down, True)
-    elif layout != "other word":
-        given, is_complete = ["--interval", "365d"] if layout == "changes" else [], all(s.is_complete for s in sites)
-        # A site counts from its first check, which may be later than another's.
-        edge = error_max + max(s.checks[0][0] for s in sites) - BEGIN
-        check_bounds(tool, text, given, any_down, is_complete and len(sites) == 1, error_max)
-        check_bounds(tool, text, [*given, "--services", "all"], any_down, is_complete, error_max)
-        check_bounds(tool, text, [*given, "--services", "any"], all_down, is_complete, edge)
+        check_bounds(tool, text, [], len(any_down), is_complete or layout == "incidents")
+        return
+    given = ["--interval", "365d"] if layout == "changes" else []
+    # A site counts from its first check, which may be later than another's.
+    all_down = any_down.intersection(*(s.seconds_down.union(range(BEGIN, BEGIN if given else s.checks[0][0])) for s in sites))
+    check_bounds(tool, text, given, len(any_down), is_complete and len(sites) == 1)
+    check_bounds(tool, text, [*given, "--services", "all"], len(any_down), is_complete)
+    check_bounds(tool, text, [*given, "--services", "any"], len(all_down), is_complete)
 
 
 def checks(titles: str, good: str, bad: str) -> str:
@@ -328,6 +340,8 @@ def check_services(tool: str) -> None:
     changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
     assert "'where=b'" in expect(tool, (0, 7200), changes, "--interval", "365d")
     turns = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 != 1 or not 900 <= i < 1260)}" for i in range(3000))
+    two_of_three = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 == 2 or not 900 <= i < 1260)}" for i in range(3000))
+    expect(tool, (4800, 7220), two_of_three)
     twice = checks("time,up", "1", "1") + checks("", "1", "0")
     for services, want in (("all", 7200), ("any", 0)):
         expect(tool, want, turns, "--services", services)
@@ -351,6 +365,10 @@ def check_services(tool: str) -> None:
     retired = pair(lambda m: "down" if 2000 <= m < 2120 else "up", lambda m: "up" if m < 1000 else "")
     for services in ("any", "all"):
         expect(tool, 7200, retired, "--services", services)
+    log = f"start,minutes,event,monitor\n{BEGIN},600,up,a\n{BEGIN + 780 * 60},600,up,a\n{BEGIN},1380,up,b"
+    expect(tool, (0, 10800), log)
+    expect(tool, 0, log, "--only", "monitor=b")
+    expect(tool, 0, "start,minutes,event,host" + "".join(f"\n{BEGIN + 36000 * i},600,up,web-{i % 2}" for i in range(9)))
     planned = pair(lambda m: "down" if m < 60 else "up", lambda m: "work" if m < 60 else "up")
     expect(tool, 0, planned, "--services", "any", "--maintenance", "status=work")
     expect(tool, 3600, planned, "--services", "all", "--maintenance", "status=work")
@@ -373,6 +391,13 @@ def check_verdicts(tool: str) -> None:
     assert "covers" not in says(0, "yes: ", minutes((m for m in month[2:-2] if m % 2000 != 9), range(100, 110)))
     for jitter in (2, 14, 29):
         says(0, "yes: ", "time,status" + "".join(f"\n{BEGIN + 60 * m + rng.randint(-jitter, jitter)},up" for m in month))
+    inside = minutes((m for m in month if not 3000 < m < 3060 or m % 10 < 3), range(3000, 3061))
+    backs_off = minutes((m for m in month if not 3000 < m < 3128 or (m - 3000).bit_count() == 1), range(3000, 3129))
+    for text in (inside, backs_off):
+        says(3, "not proven: ", text)
+        for flag in ("--ignore-gaps", "--gaps-are-up"):  # They take no gap from inside an outage.
+            says(3, "no: ", text, flag)
+    says(0, "yes: ", minutes((m for m in month if not 3000 < m < 3120), [2998, 2999, 3000, 3120]), "--ignore-gaps")
     half = minutes(month[:15 * 1440])
     assert says(3, "yes: ", half).endswith("; the file covers only 2025-11-01 00:00 to 2025-11-16 00:00")
     says(0, "yes: ", half, "--allow-partial")
@@ -384,8 +409,25 @@ def check_verdicts(tool: str) -> None:
     says(0, "yes: ", f"start,minutes,--x\n{BEGIN},1,a", "--only=--x=a")
 
 
+def check_summer_time(tool: str) -> None:
+    def most_down(zone: str, first: int, missing: range, suffix: str = "") -> int:
+        """Central Europe skips the hour from 02:00 on 30 March 2025. The minutes count from that day's midnight."""
+        text = "time,up" + "".join(time.strftime(f"\n%Y-%m-%d %H:%M{suffix},1", time.gmtime(1743292800 + 60 * m))
+                                   for m in range(first - 1440, 2000, 5) if m not in missing)
+        ran = subprocess.run([tool, "--objective", "99.9", "--month", "2025-03", "--json", "-"], input=text, text=True, capture_output=True,
+                             check=True, env=os.environ | {"TZ": zone})
+        return int(json.loads(ran.stdout)["most_down_seconds"])
+
+    europe, skipped = "CET-1CEST,M3.5.0,M10.5.0/3", range(120, 180)
+    assert most_down(europe, 0, skipped) == most_down(europe, 3, skipped) == 0
+    assert most_down(europe, 0, range(120, 185)) == 300
+    assert most_down(europe, 0, range(120, 210)) == 5400
+    assert most_down(europe, 0, range(60, 120)) == most_down(europe, 0, range(185, 245)) == 3600
+    assert most_down("UTC0", 0, skipped) == most_down(europe, 0, skipped, "Z") == 3600
+
+
 def main() -> int:
-    for check_cases in (check_text, check_columns, check_results, check_services, check_verdicts) if len(sys.argv) == 2 else ():
+    for check_cases in (check_text, check_columns, check_results, check_services, check_verdicts, check_summer_time) if len(sys.argv) == 2 else ():
         check_cases(sys.argv[1])
     seeds = [int(sys.argv[2])] if len(sys.argv) > 2 else range(20 * len(LAYOUTS))
     for seed in seeds:

@@ -124,6 +124,79 @@ private:
     std::map<std::size_t, std::string> skipped_;
 };
 
+/// A comma in a number splits its cell: 1,500 would be 1 minute with the remark "500".
+inline void refuse_split_numbers(incident_table const& table, bad_rows& bad)
+{
+    auto const& columns = table.columns;
+    if (table.separator != ',' || columns.duration == incident_columns::none) {
+        return;
+    }
+    auto const next = columns.duration + 1;
+    bool const has_words = next >= columns.titles.size() ||
+                           columns.titles[next].has_word(
+                               {"what", "remark", "remarks", "note", "notes", "comment", "comments",
+                                "description", "summary", "title", "cause", "reason"}) ||
+                           std::ranges::any_of(table.rows, [next](table_row const& row) {
+                               return !row.cell(next).empty() && is_letter(row.cell(next).front());
+                           });
+    for (auto const& row : table.rows) {
+        time_scanner after(row.cell(next));
+        auto const digits = after.digits().size();
+        after.skip(" ");
+        auto const unit = after.word();
+        bool const continues =
+            digits != 0 && after.done() && (unit.empty() || seconds_of_unit(unit) != 0);
+        bool const has_surplus = !row.cell(columns.titles.size()).empty();
+        bool const may_be_split = is_number(row.cell(columns.duration))
+                                      ? has_surplus || (has_words && digits == 3)
+                                      : has_surplus && !unit.empty(); // 1 hrs, 5 mins
+        if (continues && may_be_split) {
+            bad.refuse_shifted(
+                row, text_error(row.line,
+                                "the duration may be '" + std::string(row.cell(columns.duration)) +
+                                    "," + std::string(row.cell(next)) +
+                                    "', whose comma separates two cells; write it without a "
+                                    "comma, or in quotes with its unit"));
+        }
+    }
+}
+
+/// Returns the first row with cells to the right of the last title, if these can only be the rest of a remark.
+inline table_row const* check_surplus_cells(incident_table const& table, bad_rows& bad)
+{
+    auto const count = table.columns.titles.size();
+    bool follows_free_text = false; // A separator in such text shifts the duration.
+    for (std::size_t c = 0; c != count && table.columns.duration != incident_columns::none; ++c) {
+        follows_free_text =
+            follows_free_text ||
+            (c > table.columns.begin && c < table.columns.duration && !table.columns.is_used(c));
+    }
+    table_row const* first = nullptr;
+    for (auto const& row : table.rows) {
+        for (auto c = count; c < row.cells.size(); ++c) {
+            auto const& cell = row.cells[c];
+            if (cell.empty()) {
+                continue;
+            }
+            // A number here may have been pushed out of its column.
+            bool const may_be_time =
+                read_time(cell, date_order::unknown) ||
+                (is_digit(cell.front()) && (table.columns.is_used(count - 1) || follows_free_text));
+            if (may_be_time) {
+                bad.refuse_shifted(
+                    row,
+                    text_error(
+                        row.line,
+                        "the row has more cells than there are titles, and " + in_quotes(cell) +
+                            " has none; put quotes around cells that contain the separator"));
+                break;
+            }
+            first = first != nullptr ? first : &row;
+        }
+    }
+    return first;
+}
+
 } // namespace tool::detail
 
 #endif

@@ -173,8 +173,7 @@ private:
             if (double const after = y(ms(budget)); after - before >= 14) {
                 bool const fits = x(until) + 64 < right;
                 c_.text(fits ? x(until) + 6 : x(from) - 6, (before + after) / 2 + 4,
-                        availability::to_text(availability::duration(until - from)),
-                        fits ? "start" : "end", 11, accent);
+                        amount(until - from), fits ? "start" : "end", 11, accent);
             }
         }
     }

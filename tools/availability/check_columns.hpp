@@ -142,8 +142,6 @@ struct check_columns {
     bool has_ones_for_up = false;      ///< The results' titles are names, as Grafana exports them.
 };
 
-inline word_list const service_words = {"site", "service",  "monitor", "host", "instance", "target",
-                                        "url",  "endpoint", "name",    "node", "server"};
 /// Under these words, 0 and 1 are amounts or settings.
 inline word_list const amount_words = {"ms",        "seconds", "minutes",  "latency",    "duration",
                                        "rtt",       "time",    "response", "bytes",      "size",
@@ -210,11 +208,10 @@ inline std::optional<check_columns> columns_of(input const& in, check_layout con
         has_result ? is_named && sure[layout.result] == certainty::shares &&
                          !std::ranges::contains(result_titles, titles[layout.result].name)
                    : std::ranges::max(sure) == certainty::shares;
-    for (auto const c : has_result ? candidates : std::vector<std::size_t>()) {
-        if (c == layout.result || (!is_named && sure[c] >= certainty::shares &&
+    for (auto const c : candidates)
+        if (c == layout.result || (has_result && !is_named && sure[c] >= certainty::shares &&
                                    metric_of(titles[c]) == metric_of(titles[layout.result])))
             sure[c] = certainty::title;
-    }
     auto const surest = std::ranges::max(sure);
     if (surest == certainty::none || (surest == certainty::shares && flag_columns != 0 && !is_wide))
         return {};

@@ -46,8 +46,7 @@ struct check_layout {
             while (splitter.take(rest, row, !has_more) && !splitter.open_quote)
                 if (is_check(row) && !visit(row))
                     return;
-            if (splitter.open_quote)
-                refuse_open_quote(*splitter.open_quote);
+            refuse_open_quote(splitter);
             text.erase(0, text.size() - rest.size());
         }
     }

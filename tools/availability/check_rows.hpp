@@ -58,8 +58,7 @@ public:
         table_row row;
         std::size_t offset = 0;
         for (std::string_view rest = text_; splitter.take(rest, row);) {
-            if (splitter.open_quote)
-                refuse_open_quote(*splitter.open_quote);
+            refuse_open_quote(splitter);
             if (auto const at = layout_.is_check(row) ? time_of(row) : std::nullopt)
                 sorted_.push_back({*at, static_cast<std::uint32_t>(offset),
                                    static_cast<std::uint32_t>(row.line)});

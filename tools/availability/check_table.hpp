@@ -217,8 +217,7 @@ private:
         for (auto& [flags, s] : series_) {
             for (auto& t : s.results) {
                 auto const pace = t.pace() || t.samples() > 2 ? t.pace() : longest;
-                t.start(options_.interval ? options_.interval : pace, sample_side::after,
-                        options_.services);
+                t.start(options_.interval ? options_.interval : pace, sample_side::after, options_);
             }
         }
         reset_results();

@@ -202,8 +202,8 @@ public:
     [[nodiscard]] bool is_length(std::size_t c) const
     {
         auto const& title = titles[c].without_unit;
-        return std::ranges::find(lengths, title) != std::end(lengths) || title == "hours" ||
-               title == "days" || title == "seconds";
+        return std::ranges::contains(lengths, title) || title == "hours" || title == "days" ||
+               title == "seconds";
     }
     /// Whether the column may have the ticket's times instead of the outage's.
     [[nodiscard]] bool is_of_ticket(std::size_t c) const

@@ -505,11 +505,8 @@ inline incident_list read_list(incident_table const& table, row_selection const&
                          [&](auto const& see) { std::ranges::for_each(table.rows, see); });
     }
     bad_rows bad(table, order, period);
-    auto const refuse = [&](table_row const& row, text_error const& error) {
-        bad.refuse_shifted(row, error);
-    };
-    refuse_split_numbers(table, refuse);
-    auto const* const surplus = check_surplus_cells(table, refuse);
+    refuse_split_numbers(table, bad);
+    auto const* const surplus = check_surplus_cells(table, bad);
     auto list = incident_reader(table, selection, order, trusts, bad).read();
     if (surplus != nullptr) {
         list.unused.push_back("cells without a title, first in line " +

@@ -22,7 +22,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
-#include <ctime>
 #include <exception>
 #include <iostream>
 #include <iterator>
@@ -217,16 +216,6 @@ try {
     throw wrong_usage{e.what()};
 }
 
-/// What the clock shows: in UTC, or here.
-tool::time_point clock_now(bool utc)
-{
-    using namespace std::chrono;
-    std::time_t const now = std::time(nullptr);
-    std::tm const t = utc ? *std::gmtime(&now) : *std::localtime(&now);
-    return sys_days(year(t.tm_year + 1900) / (t.tm_mon + 1) / t.tm_mday) + hours(t.tm_hour) +
-           minutes(t.tm_min) + seconds(t.tm_sec);
-}
-
 outcome judge_period(options const& o, tool::input history, std::ostream& out)
 {
     if (o.files.size() > 1) {
@@ -248,7 +237,8 @@ outcome judge_period(options const& o, tool::input history, std::ostream& out)
             throw std::invalid_argument(file + ": " + e.what());
         }
     }
-    auto const report = tool::judge(q, clock_now(true), clock_now(false));
+    auto const now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+    auto const report = tool::judge(q, now, now + tool::detail::local_offset_at(now));
     if (!o.picture.empty()) {
         tool::draw_budget(report, out);
     } else if (o.json) {

@@ -12,7 +12,9 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -31,6 +33,7 @@ struct log_coverage {
 enum class log_state { up, paused, other };
 
 struct log_row {
+    table_row const* source;
     log_state state;
     time_point begin;
     std::optional<time_point> end{}; ///< Nothing: until the next row.
@@ -60,8 +63,10 @@ inline std::optional<log_row> read_log_row(incident_table const& table, table_ro
     auto const begin = read_time(table.begin_of(row), order);
     if (!begin)
         return {};
-    log_row x{
-        .state = state, .begin = begin->at, .zoned = begin->zoned || table.columns.is_in_utc()};
+    log_row x{.source = &row,
+              .state = state,
+              .begin = begin->at,
+              .zoned = begin->zoned || table.columns.is_in_utc()};
     auto const end = table.end_of(row);
     auto const length = row.cell(table.columns.duration);
     if (!end.empty()) {
@@ -127,6 +132,33 @@ inline log_coverage coverage_of_log(std::vector<log_row> const& rows)
     return result;
 }
 
+/// Otherwise "up" only marks the end of an outage.
+inline bool is_uptime(log_row const& x)
+{
+    return x.state == log_state::up && x.end != x.begin;
+}
+
+/// One service's rows do not fill another's gap. Returns false unless the column names services,
+/// whose rows run side by side.
+inline bool add_gaps_of_services(std::vector<log_row> const& rows, std::size_t c,
+                                 std::vector<time_span>& gaps)
+{
+    auto const overlap = [c](log_row const& a, log_row const& b) {
+        return is_uptime(a) && a.source->cell(c) != b.source->cell(c) &&
+               a.end.value_or(time_point::max()) > b.begin + a.rounding;
+    };
+    if (std::ranges::adjacent_find(rows, overlap) == rows.end())
+        return false;
+    std::map<std::string_view, std::vector<log_row>> services;
+    for (auto const& x : rows)
+        services[x.source->cell(c)].push_back(x);
+    for (auto const& [name, own] : services)
+        if (std::ranges::any_of(own, is_uptime))
+            gaps.append_range(coverage_of_log(own).gaps);
+    gaps = merged(std::move(gaps));
+    return true;
+}
+
 /// A list of incidents covers all times but its pauses.
 inline log_coverage coverage_of_list(std::vector<log_row> const& rows)
 {
@@ -158,10 +190,12 @@ inline log_coverage coverage_of(incident_table const& table, row_selection const
             rows.push_back(*x);
     }
     std::ranges::stable_sort(rows, {}, &log_row::begin);
-    // Otherwise "up" only marks the end of an outage.
-    bool const has_uptime = std::ranges::any_of(
-        rows, [](log_row const& x) { return x.state == log_state::up && x.end != x.begin; });
+    bool const has_uptime = std::ranges::any_of(rows, is_uptime);
     auto result = has_uptime ? coverage_of_log(rows) : coverage_of_list(rows);
+    for (std::size_t c = 0; c != table.columns.titles.size(); ++c)
+        if (c != status && table.columns.titles[c].has_word(service_words) &&
+            add_gaps_of_services(rows, c, result.gaps))
+            break;
     result.zoned = std::ranges::any_of(rows, &log_row::zoned);
     result.is_log = has_uptime && ups_last(rows);
     return result;

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ctime>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -21,9 +22,6 @@ namespace tool {
 /// The windows of a maintenance file that count. A column of the same title need not mean the same
 /// in both lists: "Monitor=shop" should select windows, but "Severity=major" should not.
 enum class window_choice { unknown, all, matching };
-
-/// By default, a gap counts in the most downtime, and not in the least.
-enum class gap_choice { unknown, ignored, up };
 
 struct period_question {
     double percent = 0;
@@ -49,6 +47,31 @@ struct period_question {
 
 namespace detail {
 
+/// How far this machine's clock is ahead of UTC. Unlike current_zone(), localtime() obeys TZ.
+inline std::chrono::seconds local_offset_at(time_point utc)
+{
+    using namespace std::chrono;
+    auto const at = floor<seconds>(utc);
+    std::time_t const count = at.time_since_epoch().count();
+    auto const* const t = std::localtime(&count);
+    return t == nullptr ? 0s
+                        : sys_days(year(t->tm_year + 1900) / (t->tm_mon + 1) / t->tm_mday) +
+                              hours(t->tm_hour) + minutes(t->tm_min) + seconds(t->tm_sec) - at;
+}
+
+/// If local times lack only the hour that this machine's clock skips in spring, no check is missing.
+inline void drop_skipped_hours(incident_list& list)
+{
+    using namespace std::chrono;
+    auto const step = std::min<milliseconds>(list.interval, 1h) + 1min;
+    for (auto& [from, until] : list.gaps) {
+        auto const due = from - local_offset_at(from - 24h);
+        auto const skipped = local_offset_at(due + 1min) - local_offset_at(due - step);
+        if (skipped > 0s && until < from + skipped + step)
+            from = std::min<time_point>(from + skipped, until);
+    }
+}
+
 /// report_period() refuses incidents in the future, but those after the period cannot change it.
 inline void skip_future(incident_list& list, period when, time_point now)
 {
@@ -69,10 +92,13 @@ inline period_report judge(period_question const& q, time_point utc_now, time_po
     using namespace detail;
     time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
                                     q.period_at(std::max(utc_now, local_now)).span().second);
-    auto list = read_history(q.incidents, {q.dates, q.columns, q.filters, q.interval, q.services},
-                             by_either_clock);
+    auto list =
+        read_history(q.incidents, {q.dates, q.columns, q.filters, q.interval, q.services, q.gaps},
+                     by_either_clock);
     if (q.gaps != gap_choice::unknown)
         list.gaps.clear();
+    if (!list.zoned)
+        drop_skipped_hours(list);
     if (q.gaps == gap_choice::up) {
         list.watched.reset();
         list.extents.clear();

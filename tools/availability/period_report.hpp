@@ -175,7 +175,7 @@ inline period_report report_period(incident_list source, double percent, period 
             unclear.push_back(clipped(x));
         }
     }
-    auto const windows = detail::merged(spans);
+    auto const& windows = r.windows = detail::merged(std::exchange(spans, {}));
     auto const keep_longer = [now](std::optional<incident>& longest, incident const& x) {
         auto const until = x.end.value_or(std::max(now, x.begin));
         if (!longest || until - x.begin > *longest->end - longest->begin) {
@@ -198,7 +198,6 @@ inline period_report report_period(incident_list source, double percent, period 
         keep_longer(longest_of_all, x);
     }
     r.longest = r.longest ? r.longest : longest_of_all;
-    r.windows = windows;
     r.outages = detail::without(detail::merged(std::move(spans)), windows);
     r.down = detail::covered_by(r.outages);
     if (!windows.empty()) {

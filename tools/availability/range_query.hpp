@@ -122,7 +122,7 @@ inline incident_list read_range_query(input const& in, reading_options const& op
     longest->second.repeats = true; // Points are never a list of changes.
     auto const step = options.interval ? options.interval : longest->second.pace();
     for (auto& [number, points] : series)
-        points.start(step, sample_side::before, options.services);
+        points.start(step, sample_side::before, options);
     bool has_means = false;
     read_answers(in, [&](std::size_t number, time_point at, double up) {
         auto const points = series.find(number);

@@ -21,12 +21,16 @@ namespace tool {
 /// The whole is up if `any` service is, or only if `all` are. `one`: the rows are of one service.
 enum class service_choice { unknown, any, all, one };
 
+/// By default, a gap counts in the most downtime, and not in the least.
+enum class gap_choice { unknown, ignored, up };
+
 struct reading_options {
     date_order dates = date_order::unknown;
     column_names columns{};
     std::vector<row_filter> filters{};
     std::optional<std::chrono::milliseconds> interval{};
     service_choice services = service_choice::unknown;
+    gap_choice gaps = gap_choice::unknown;
 };
 
 namespace detail {
@@ -60,22 +64,19 @@ inline incident_list combined(std::map<std::string, incident_list> services, ser
     incident_list whole;
     // At these times, at least one service is in that state.
     std::vector<time_span> down, unclear, planned, gaps, up, not_down, watched, rows;
-    auto const append = [](auto& to, auto const& more) {
-        to.insert(to.end(), more.begin(), more.end());
-    };
     std::pair<std::chrono::milliseconds, std::string> worst;
     for (auto const& [flags, list] : services) {
         auto const outages = spans_of(list), doubts = spans_of(list, {.unclear = true});
         auto const extent = extent_of(list.watched.value());
-        append(down, outages);
-        append(unclear, doubts);
-        append(planned, spans_of(list, {.planned = true}));
-        append(gaps, without(extent, *list.watched));
-        append(up, without(*list.watched, joined(outages, doubts)));
-        append(not_down, without(extent, outages));
-        append(watched, *list.watched);
-        append(rows, list.extents);
-        append(whole.extents, extent);
+        down.append_range(outages);
+        unclear.append_range(doubts);
+        planned.append_range(spans_of(list, {.planned = true}));
+        gaps.append_range(without(extent, *list.watched));
+        up.append_range(without(*list.watched, joined(outages, doubts)));
+        not_down.append_range(without(extent, outages));
+        watched.append_range(*list.watched);
+        rows.append_range(list.extents);
+        whole.extents.append_range(extent);
         whole.samples += list.samples;
         whole.interval = std::max(whole.interval, list.interval);
         whole.questions = whole.questions.empty() ? list.questions : whole.questions;

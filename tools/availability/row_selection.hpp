@@ -82,6 +82,10 @@ inline word_list const down_words = {"down",         "downtime",    "offline",  
 /// These events concern the monitor, not the service.
 inline word_list const monitor_words = {"started", "paused", "resumed"};
 
+/// A column with such a word in its title may name the service of a row.
+inline word_list const service_words = {"site", "service",  "monitor", "host", "instance", "target",
+                                        "url",  "endpoint", "name",    "node", "server"};
+
 inline bool says_up(std::string_view cell)
 {
     return is_one_of(cell, up_words);
@@ -283,8 +287,7 @@ private:
         }
     };
 
-    template <class Predicate>
-    [[nodiscard]] bool any_filter(Predicate const& holds) const
+    [[nodiscard]] bool any_filter(auto const& holds) const
     {
         return std::ranges::any_of(filters_, holds);
     }

@@ -85,9 +85,8 @@ public:
                                          std::max<std::size_t>(samples(), 4);
     }
 
-    /// @param services  decides between different results for one time
     /// @throws std::invalid_argument without an interval
-    void start(std::optional<length> interval, sample_side side, service_choice services)
+    void start(std::optional<length> interval, sample_side side, reading_options const& options)
     {
         if (!interval)
             throw std::invalid_argument(
@@ -105,7 +104,11 @@ public:
                                  ? std::max(reach_max_, 5 * slower / 4)
                                  : reach_max_;
         looks_back_ = side == sample_side::before;
-        services_ = services;
+        services_ = options.services;
+        if (options.gaps != gap_choice::unknown)
+            bridge_max_ =
+                10 * std::max(*interval,
+                              count(failure_distances_, slower, 1, 1e9) > 1 ? slower : length());
         list_.watched.emplace();
         last_.reset();
     }
@@ -165,7 +168,8 @@ private:
             return times_.clear();
         times_.push_front(s.at);
         times_.resize(std::min(times_.size(), recent_max));
-        for (std::size_t rows = 2; 4 * rows < times_.size() && failed_[0] && !failed_[1]; ++rows) {
+        failed_in_a_row_ = failed_[0] ? failed_in_a_row_ + 1 : 0; // A round has a good check too.
+        for (auto rows = failed_in_a_row_ + 1; failed_[0] && 4 * rows < times_.size(); ++rows) {
             auto const round = std::chrono::abs(s.at - times_[rows]);
             auto const [first, last] = std::minmax(s.at, times_[4 * rows]);
             if (((failed_ ^ failed_ >> rows) << (recent_max - 3 * rows - 1)).none() &&
@@ -194,15 +198,19 @@ private:
     }
 
     /// A sample reaches to its neighbour, unless a check is missing between them.
-    [[nodiscard]] length reach_of(sample const& s, std::optional<sample> const& neighbour) const
+    length reach_of(sample const& s, std::optional<sample> const& neighbour)
     {
         if (!neighbour)
             return list_.interval;
         auto const distance = std::chrono::abs(s.at - neighbour->at);
         if (s.losses != neighbour->losses) // A change may be lost, however long a row may hold.
             return std::min({distance, list_.interval, pace().value_or(length())});
-        return distance <= (s.down == 1. ? failure_reach_max_ : reach_max_) ? distance
-                                                                            : list_.interval;
+        bool const is_inside = bridge_max_ && s.down == 1. && neighbour->down == 1.;
+        auto const before = std::exchange(last_inside_, is_inside ? distance : length());
+        auto const most = is_inside ? std::max(*bridge_max_, 2 * before) // Checks may back off.
+                          : s.down == 1. ? failure_reach_max_
+                                         : reach_max_;
+        return distance <= most ? distance : list_.interval;
     }
 
     void cover(sample const& s, std::optional<sample> const& neighbour)
@@ -244,12 +252,14 @@ private:
     }
 
     histogram distances_, failure_distances_;
-    length reach_max_{}, failure_reach_max_{};
+    length reach_max_{}, failure_reach_max_{}, last_inside_{};
+    std::optional<length> bridge_max_; ///< A flag for gaps takes none from inside an outage.
     bool falls_ = false, looks_back_ = false;
     service_choice services_{};
     std::optional<sample> last_, previous_;
     std::bitset<recent_max> failed_; ///< of the last samples, the latest first
     std::deque<time_point> times_;   ///< of these, since a failure
+    std::size_t failed_in_a_row_ = 0;
     std::vector<time_span> unclear_;
     incident_list list_;
 };
