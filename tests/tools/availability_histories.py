@@ -214,9 +214,9 @@ def check(tool: str, seed: int) -> None:
         for site in sites:
             site.outages = [(max(start - site.pace, BEGIN), end - site.pace) for start, end in site.outages]
     any_down = set.union(*(s.seconds_down for s in sites))
-    if layout == "unnamed sites":  # A site shows only by the same failures in five rounds.
-        edges = sorted(at for s in sites for outage in s.outages for at in outage)
-        if all(not sites[0].pace <= b - a < 6 * sites[0].pace for a, b in itertools.pairwise(edges)):
+    if layout == "unnamed sites":  # A site shows only by the same failures in five rounds. Sites that recover together look like one.
+        edges = sorted(at for s in sites for outage in s.outages for at in outage if at >= BEGIN + s.pace)
+        if all(b - a >= 6 * sites[0].pace for a, b in itertools.pairwise(edges)):
             for chosen in ([], ["--services", "all"]):
                 check_bounds(tool, text, chosen, len(any_down), False)
         return
