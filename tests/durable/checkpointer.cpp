@@ -736,6 +736,47 @@ TEST_CASE("checkpointer: a state that fits into memory only once is saved withou
     CHECK((s.book.names == names));
 }
 
+namespace {
+
+template <bool SavesLocal>
+struct forgetful_ledger {
+    std::string names;
+    long next_id = 0;
+    void serialize(auto& archive, unsigned)
+    {
+        archive& names;
+        if (int format = 1; SavesLocal) // Its trial runs inside async_save.
+            archive& format;
+    }
+};
+
+} // namespace
+
+TEST_CASE("checkpointer: a lack of memory lifts no refusal", "[durable][sim]")
+{
+    auto const check = []<bool SavesLocal>() {
+        disk d;
+        set_free_memory(d, 100);
+        bookkeeper<forgetful_ledger<SavesLocal>> s(d);
+        REQUIRE(!s.recover());
+        s.book = {std::string(5 << 20, 'x'), 7};
+        CHECK(s.save() == errc::cannot_decode);
+        set_free_memory(d, 4);
+        CHECK(s.save() == errc::cannot_decode);
+        CHECK_THAT(s.saved.detail, Catch::Contains("'next_id'"));
+
+        set_free_memory(d, 100);
+        s.book.next_id = 0;
+        CHECK(!s.save());
+        set_free_memory(d, 4);
+        CHECK(!s.save());
+        CHECK_THAT(s.saved.detail, Catch::Contains("skipped"));
+        s.close();
+    };
+    check.operator()<false>();
+    check.operator()<true>();
+}
+
 TEST_CASE("checkpointer: without the trial, a checkpoint loads nothing", "[durable][sim]")
 {
     disk d;

@@ -8,12 +8,13 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/checkpoints/checkpoint_bytes.hpp>
 #include <perdure/durable/detail/checkpoints/first_checkpoint.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/error.hpp>
-#include <perdure/snapshot/detail/store/guarded_trial.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/detail/write/log_view.hpp>
@@ -26,6 +27,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -85,21 +87,25 @@ public:
                 "because it would remove records that snapshots need");
         log->keep_last_space();
         // The trim removes the only other copy, and a type may save what it cannot load.
-        options_.trial_load = [own = options_.trial_load,
-                               files = world_.blocking_files()](byte_source& source) {
-            auto& members = *context_of(source).original;
-            if (own)
-                own(source);
-            else
-                members.skip_trial(guarded_trial(trial_load_of<State>(), source, files));
-            members.refuse_forgotten();
+        auto const strictly = [](std::function<void(byte_source&)> load) {
+            return [load = std::move(load)](byte_source& source) {
+                load(source);
+                context_of(source).original->refuse_forgotten();
+            };
         };
+        if (options_.trial_load)
+            options_.trial_load = strictly(options_.trial_load);
+        else
+            options_.trial_load = [trials = trials_, load = strictly(trial_load_of<State>()),
+                                   files = world_.blocking_files()](byte_source& source) {
+                trials->run_load(load, source, files);
+            };
     }
 
     checkpoint_bytes encode(State const& state) const
     {
         auto bytes = encode(state, store_ ? store_->written_versions() : nullptr);
-        bytes.try_if_urgent(options_.trial_load);
+        bytes.try_if_urgent(options_.trial_load, *trials_);
         return bytes;
     }
     checkpoint_bytes encode(State const& state, class_versions const* written) const
@@ -366,6 +372,7 @@ private:
     std::string directory_;
     std::string place_ = directory_; ///< Absolute from the recovery on.
     snapshot_options options_;
+    std::shared_ptr<snapshot_trials> trials_ = new_shared<snapshot_trials>();
     owned_engine<snapshot_engine> store_; ///< Set by a successful recovery.
     bool has_note_ = false;               ///< See first_checkpoint.
     /// Where the replay starts for each of the newest snapshots, oldest first. Position 1 stands for the initial state.

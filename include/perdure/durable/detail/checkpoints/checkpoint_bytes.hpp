@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_CHECKPOINTS_CHECKPOINT_BYTES_HPP
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -65,14 +66,16 @@ public:
     std::uint64_t hash = 0; ///< XXH3-64
 
     /// Runs the trial now if the program must not continue before it. Blocks. A failure sets `error`.
-    void try_if_urgent(std::function<void(byte_source&)> const& trial)
+    void try_if_urgent(std::function<void(byte_source&)> const& trial, snapshot_trials& earlier)
     {
         auto& members = notes_.members();
         if (error || !members.may_copy_static())
             return;
         if (file_) {
             members.skip_trial("the process has too little memory; give it more");
-            return members.end_trial();
+            auto const repeat = [&earlier](byte_source&) { earlier.repeat_refusal(); };
+            reason = try_in_memory(repeat, {}, members, error);
+            return;
         }
         std::vector<std::span<std::byte const>> const segments(pieces_.begin(), pieces_.end());
         reason = try_in_memory(trial, segments, members, error);

@@ -26,11 +26,20 @@ public:
     template <class Codec, class Files>
     void run(Codec const& codec, byte_source& source, Files files)
     {
+        auto const load = [&codec](byte_source& from) {
+            durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
+            codec.decode(from, forgotten);
+        };
+        run_load(load, source, std::move(files));
+    }
+    /// The same with `load_copy(byte_source&)`.
+    template <class Load, class Files>
+    void run_load(Load const& load_copy, byte_source& source, Files files)
+    {
         bool meets_static = false; // Then no trial can ever lift a refusal.
         auto const load = [&](byte_source& from) {
             try {
-                durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
-                codec.decode(from, forgotten);
+                load_copy(from);
             } catch (...) {
                 meets_static = !context_of(from).trial->given_up.empty();
                 throw;
@@ -51,6 +60,13 @@ public:
             std::rethrow_exception(refusal_);
         refusal_ = nullptr;
         skipped_ = std::move(why);
+    }
+    /// For a snapshot that gets no trial for lack of memory. Throws the last refusal, if it still holds.
+    void repeat_refusal()
+    {
+        std::lock_guard const lock(mutex_);
+        if (refusal_)
+            std::rethrow_exception(refusal_);
     }
     /// Why run() has given up since the last call; empty if it has not.
     std::string take_skipped()
