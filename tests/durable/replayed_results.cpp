@@ -132,6 +132,23 @@ private:
     long number_;
 };
 
+struct timed_reply {
+    long number = 0;
+    long const& host;
+    mutable long microseconds = 0;
+    void serialize(auto& archive, unsigned) { archive& number; }
+};
+/// A structured binding refuses a const object of this class.
+struct tuple_like {
+    long number = 0;
+    template <std::size_t>
+    long& get()
+    {
+        return number;
+    }
+    void serialize(auto& archive, unsigned) { archive& number; }
+};
+
 /// A machine whose process is killed after each life.
 template <class Account = charging_account>
 struct bank_machine : simulated_group<> {
@@ -244,6 +261,11 @@ std::string hex_of(std::span<std::byte const> bytes)
 }
 
 } // namespace
+
+template <>
+struct std::tuple_size<tuple_like> : std::integral_constant<std::size_t, 1> {};
+template <>
+struct std::tuple_element<0, tuple_like> : std::type_identity<long> {};
 
 TEST_CASE("replay: other results are refused, until the program accepts them", "[durable][sim]")
 {
@@ -359,6 +381,15 @@ TEST_CASE("replay: a digest calls no serialize, and still covers the members", "
           result_hash::of(outcome(std::vector{compiled_elsewhere{2}})));
     CHECK(result_hash::of(outcome(std::unexpect, for_cereal{1})) !=
           result_hash::of(outcome(std::unexpect, for_cereal{2})));
+}
+
+TEST_CASE("replay: a digest reads no mutable member, reference or `get`", "[durable][format]")
+{
+    long const here = 1, there = 2;
+    auto const hash = result_hash::of(timed_reply{5, here, 30});
+    CHECK(hash == result_hash::of(timed_reply{5, there, 40}));
+    CHECK(hash != result_hash::of(timed_reply{6, here, 30}));
+    CHECK(result_hash::of(tuple_like{1}) == result_hash::of(tuple_like{2}));
 }
 
 TEST_CASE("replay: the digests of perdure 0.8 count unless the hash has changed",

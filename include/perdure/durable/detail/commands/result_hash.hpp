@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_COMMANDS_RESULT_HASH_HPP
 
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/snapshot/detail/archive/value_digest.hpp>
 #include <perdure/snapshot/detail/archive/versioned_class.hpp>
 #include <perdure/snapshot/member_access.hpp>
 #include <perdure/snapshot/unsaved.hpp>
@@ -53,6 +54,7 @@ struct archive_probe {
  * it does not know.
  *
  * It reads the members of a class itself, because `serialize` may be compiled only for other archives.
+ * As in the check for forgotten members, mutable members and references are no part of its value.
  */
 class result_hash {
 public:
@@ -98,7 +100,7 @@ private:
         } else if constexpr (requires(T& t, archive_probe& probe) { t.serialize(probe, 0U); }) {
             flags_ |= changed_bit;
             versions_ += boost::serialization::version<T>::value;
-            if constexpr (member_access::count<T>() != 0)
+            if constexpr (listable<T>)
                 mix(member_access::visit(v, member_sum<T>{*this}));
             else
                 ++versions_; // The next release may show its members.
@@ -137,7 +139,17 @@ private:
                 (unsaved_type<std::remove_cvref_t<Members>>::is_marked || ...) &&
                 is_saved(typeid(Class).name());
             hash.flags_ |= may_have_unsaved ? unsaved_bit : 0;
-            return (hash.term_of(members) + ...);
+            return (term_of<Members>(members) + ...);
+        }
+
+        /// `Declared` is as in member_access::visit.
+        template <class Declared>
+        std::uint64_t term_of([[maybe_unused]] auto const& member) const
+        {
+            if constexpr (std::is_const_v<Declared>)
+                return hash.term_of(member);
+            else
+                return 0;
         }
     };
 
