@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <vector>
 
@@ -22,10 +23,13 @@ using namespace std::chrono_literals;
 /// Negative lines throw after they have changed it. It returns nothing, so its log has no digests.
 struct fragile_list {
     static inline long hated = 0; ///< This line throws too, as if the host had changed.
+    static inline std::function<void()> on_apply;
     std::vector<long> lines;
 
     void apply(long line)
     {
+        if (on_apply)
+            on_apply();
         lines.push_back(line);
         if (line < 0 || line == hated)
             throw std::domain_error("a bad line");
@@ -38,7 +42,8 @@ struct fragile_list {
 };
 
 struct list_machine : simulated_group<> {
-    explicit list_machine(std::uint64_t seed = 1) : simulated_group(seed)
+    explicit list_machine(std::uint64_t seed = 1, simulation::options const& o = {})
+        : simulated_group(seed, o)
     {
         fragile_list::hated = 0;
         machines.add("a", [this](simulation::world const& w) {
@@ -166,6 +171,46 @@ TEST_CASE("throwing: neither a handler nor state() sees a half changed state", "
     m.machines.run_for(1s);
     CHECK(order == std::vector<long>{1, 2, 3, 4});
     CHECK(kept.lines == std::vector<long>{1, 2, 4});
+}
+
+TEST_CASE("throwing: handlers run between the rebuilds of many bad commands", "[durable][sim]")
+{
+    simulation::options slow_reads; // So each skip commits before its rebuild ends.
+    slow_reads.disk.read_min = 10ms;
+    list_machine m(1, slow_reads);
+    REQUIRE(!m.add(1));
+    REQUIRE(!m.error_of([&](auto done) { m.state->async_snapshot(done); }));
+    auto const before = m.state->applied();
+    std::vector<position> answered_at;
+    for (long line = 0; line != 10; ++line)
+        m.state->async_execute(
+            -line - 1, [&](error_code) { answered_at.push_back(m.state->applied() - before); });
+    REQUIRE(m.machines.run_until([&] { return answered_at.size() == 10; }, 1min));
+    CHECK(answered_at[0] == 1);
+    CHECK(answered_at[5] == 6);
+}
+
+TEST_CASE("throwing: a caller is aborted if apply destroys the state before its mark",
+          "[durable][sim]")
+{
+    simulated_group<> g;
+    std::optional<list_machine::list>* state = nullptr;
+    g.machines.add("a", [&](simulation::world const& w) {
+        auto made = std::make_shared<std::optional<list_machine::list>>();
+        made->emplace(w, durable_options{.directory = "s"});
+        state = made.get();
+        return made;
+    });
+    g.machines.run_for(1ms);
+    REQUIRE(!g.error_of([&](auto done) { (*state)->async_open(done); }));
+    auto const add = [&](long line) {
+        return g.error_of([&](auto done) { (*state)->async_execute(line, done); });
+    };
+    REQUIRE(add(-1) == errc::apply_threw);
+    fragile_list::on_apply = [state] { state->reset(); };
+    auto const ec = add(1);
+    fragile_list::on_apply = nullptr;
+    CHECK(ec == boost::asio::error::operation_aborted);
 }
 
 TEST_CASE("throwing: an error waits for the earlier rebuilds, not for its own", "[durable][sim]")

@@ -22,6 +22,7 @@ if(OpenSSL_FOUND)
 endif()
 
 perdure_test(group/slow_links.cpp PARTS replicated simulation LABELS sim)
+perdure_test(group/throwing.cpp PARTS replicated simulation LABELS sim)
 perdure_test(group/database.cpp PARTS replicated standby simulation LABELS asio sim threads format)
 perdure_test(group/release_checks.cpp PARTS replicated LABELS core)
 perdure_test(group/group_core.cpp PARTS replicated LABELS core)

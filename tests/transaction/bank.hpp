@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,9 +32,15 @@ using world = simulation::world;
 
 /// An account that takes amounts, below 0 if money leaves.
 struct account {
+    static constexpr long malformed = 987'654'321; ///< Its prepare throws.
     long cents = 0, held = 0;
 
-    bool prepare(long by) { return by >= 0 || (cents - held + by >= 0 && (held -= by, true)); }
+    bool prepare(long by)
+    {
+        if (by == malformed)
+            throw std::domain_error("a malformed amount");
+        return by >= 0 || (cents - held + by >= 0 && (held -= by, true));
+    }
     void commit(long by) { abort(by), cents += by; }
     void abort(long by) { held += by < 0 ? by : 0; }
     void serialize(auto& archive, unsigned) { archive& cents& held; }

@@ -110,6 +110,35 @@ TEST_CASE("transaction group: an id that is too large for the group leaves nothi
     CHECK(first->a.state().cents == 10);
 }
 
+TEST_CASE("transaction group: transactions begin while a participant is rebuilt",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002));
+    });
+    all.until_open();
+    all.fill(10, 10);
+    auto const first = all.at(1);
+    first->a.async_change(account::malformed)([](error_code, bool) {});
+    all.until([&] {
+        try {
+            return first->a.state().cents != 10;
+        } catch (boost::system::system_error const&) {
+            return true;
+        }
+    });
+    bool committed = false;
+    first->money.async_commit("1", first->a.change(-5), first->b.change(5))(
+        [&](error_code, transaction_result const& r) { committed = r.committed; });
+    CHECK_THROWS(first->a.state());
+    CHECK(first->a.in_doubt().empty()); // The metrics read it.
+    all.machines.run_for(3s);
+    CHECK(committed);
+    CHECK(first->a.state().cents == 5);
+}
+
 TEST_CASE("transaction group: tries of one id do not refuse each other", "[transaction][sim]")
 {
     using money = basic_replicated_transactions<world>;

@@ -105,7 +105,7 @@ public:
     /// includes transactions that are still running.
     std::map<std::string, typename kept::prepared> const& in_doubt() const
     {
-        return store_.state().in_doubt();
+        return books().in_doubt();
     }
     /** Makes a heuristic decision, for when no coordinator will decide, for example because its
      *  directory is lost. If the real decision arrives and differs, the transaction's result says
@@ -182,7 +182,12 @@ private:
     }
     std::uint64_t doubtful_refusals() const override
     {
-        return store_.state().surplus_.doubtful_refusals();
+        return books().surplus_.doubtful_refusals();
+    }
+    /// Use all but its value(). A throw can leave only that half changed, so this needs no rebuild.
+    kept const& books() const
+    {
+        return static_cast<typed_state<kept> const&>(engine_of(store_)->state()).value;
     }
 
     friend struct transaction_access; // metrics.hpp

@@ -768,6 +768,8 @@ private:
             return completed.push_back(who);
         answers_.add(who, command, answers_.is_active() ? at : 0, skipper_.deadline());
         core_.on_answers_held(holds_answers_ = true);
+        if (has_ended()) // `apply` has destroyed the owner, so no mark will come.
+            answers_.abort_all();
     }
 
     /// Returns true if the last of the held answers has left.

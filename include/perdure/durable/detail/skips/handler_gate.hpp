@@ -44,17 +44,18 @@ public:
         post(std::move(one));
     }
 
+    bool holds_any() const noexcept { return !held_.waiters.empty(); }
     void shut() noexcept { is_shut_ = true; }
     void open()
     {
-        if (std::exchange(is_shut_, false) && !held_.waiters.empty())
+        if (std::exchange(is_shut_, false) && holds_any())
             run_on(held_.executor, [self = shared_from_this()] { self->call_held(); });
     }
 
 private:
     void pass(waiter_batch& batch)
     {
-        if (!is_shut_ && held_.waiters.empty())
+        if (!is_shut_ && !holds_any())
             return batch();
         held_.waiters.append(batch.release());
         call_held();

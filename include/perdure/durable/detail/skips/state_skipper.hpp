@@ -246,6 +246,11 @@ public:
         if (phase_ == phase::deciding && decide())
             return true;
         if (phase_ == phase::skipped && is_rebuilt_) {
+            // The handlers go first, because the next command may throw and hold them again.
+            if (parts_.gate->holds_any()) {
+                runner_.run_later();
+                return false;
+            }
             charge_pause();
             return end();
         }

@@ -621,7 +621,7 @@ private:
         next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
         requests_.decide(todo, next_);
         if (!caught_up_to_ && replica_.has_caught_up())
-            caught_up_to_ = replica_.log().length();
+            caught_up_to_ = end_of_earlier_entries();
         if (negotiate(settings_, replica_, now))
             next_.deadline = now;
         results_.step(now, next_);
@@ -631,6 +631,20 @@ private:
         if (is_quiescent_)
             replica_.free_lists();
         stop_if_log_diverges();
+    }
+
+    /// The longest log of a majority. This member's own may lack an acknowledged entry, because it
+    /// can catch up with a new leader that has not committed the inherited entries yet.
+    std::optional<log_index> end_of_earlier_entries() const
+    {
+        auto end = replica_.log().length();
+        for (auto const& r : replica_.others().reports())
+            end = (std::max)(end, r.length);
+        bool const has_heard_majority = is_majority(replica_.members(), [this](member_id id) {
+            auto const* const r = replica_.others().find(id);
+            return id == options_.self || (r && r->round != 0);
+        });
+        return has_heard_majority ? std::optional(end) : std::nullopt;
     }
 
     bool is_blocked() const { return is_state_overloaded_ || verdict_.is_fetching(); }
@@ -791,7 +805,7 @@ private:
 
     life_cycle life_;
     std::uint64_t backlog_max_ = ~std::uint64_t{0}; ///< See on_volume().
-    std::optional<log_index> caught_up_to_; ///< The log's end when this process had caught up.
+    std::optional<log_index> caught_up_to_; ///< No later entry was committed before this process.
     bool has_keys_ = false;                 ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_state_overloaded_ = false;
