@@ -1,12 +1,13 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A command that throws only in the replays of a group.
+// Commands that throw in a group: only in its replays, and while the member that took them is away.
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include <perdure/replicated.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <stdexcept>
@@ -23,7 +24,7 @@ struct fragile_sum {
 
     void apply(long n)
     {
-        if (n == hated)
+        if (n == hated || n < 0)
             throw std::domain_error("a bad number");
         sum += n;
     }
@@ -74,5 +75,36 @@ TEST_CASE("replicated: a member that lacked an acknowledged command is no witnes
         g.restart_hating(0);
         REQUIRE(!g.add(1, 1000));
         CHECK(g.process_of<fragile_group::member>(1)->state().sum == 1011);
+    }
+}
+
+TEST_CASE("replicated: a group skips the bad commands of a member that stays away",
+          "[replicated][sim]")
+{
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        CAPTURE(seed);
+        fragile_group g(seed);
+        auto const away = static_cast<member_id>(seed % 3 + 1), other = away % 3 + 1;
+        REQUIRE(g.add(away, -1) == errc::apply_threw);
+        for (long n = 2; n <= 20; ++n)
+            g.process_of<fragile_group::member>(away)->async_execute(-n, [](error_code) {});
+        g.machines.run_for(10ms + seed * 700us);
+        g.machines.isolate(g.name(away)); // It keeps its own skip, and sends that later.
+        g.machines.run_for(15s);
+        REQUIRE(!g.add(other, 1));
+        REQUIRE(!g.error_of(g.process_of<fragile_group::member>(other)->async_snapshot()));
+        if (seed % 2 == 0) {
+            g.machines.kill(g.name(other));
+            g.machines.restart(g.name(other));
+        }
+        g.machines.heal();
+        g.machines.run_for(5s);
+        for (member_id id = 1; id <= 3; ++id) {
+            REQUIRE(!g.add(id, 1));
+            auto const m = g.process_of<fragile_group::member>(id);
+            CHECK(m->state().sum == 1 + id);
+            CHECK(std::ranges::count(m->problems(), problem_kind::stopped, &health_problem::kind) ==
+                  0);
+        }
     }
 }

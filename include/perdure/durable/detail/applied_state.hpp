@@ -115,8 +115,11 @@ public:
         claims_.erase(claims_.begin(), claims_.lower_bound(at));
     }
     bool will_skip(position at) const { return !skips_.empty() && skips_.contains(at); }
-    /// Whether it has skipped that command, and has not passed its skip_record yet.
-    bool has_skipped(position at) const { return sessions_.skipped().contains(at); }
+    /// Whether it lacks the effect of this command, which has a skip_record.
+    bool has_skipped(position at) const
+    {
+        return sessions_.skipped().contains(at) || at <= sessions_.last_skip();
+    }
     /// Whether it is between a skipped command and its skip_record. A corrected program that has
     /// not seen that record has other results here, until its rebuild. So they prove nothing.
     bool is_before_skip() const noexcept { return !sessions_.skipped().empty(); }
@@ -319,11 +322,9 @@ private:
     {
         thrown_ = nullptr;
         auto& unconfirmed = sessions_.unconfirmed();
-        if (r.what == skip_record::step::order)
-            unconfirmed.erase(r.at);
-        else if (r.what == skip_record::step::confirm)
+        if (r.what == skip_record::step::confirm)
             unconfirmed.erase(unconfirmed.begin(), unconfirmed.upper_bound(r.at));
-        if (r.what != skip_record::step::skip || sessions_.skipped().erase(r.at) != 0)
+        if (r.what != skip_record::step::skip || sessions_.pass_skip(r.at))
             return skip(at);
         refusal_ = "skips command " + std::to_string(r.at) +
                    ", whose effect this copy has in its snapshot; start a member or a standby with "

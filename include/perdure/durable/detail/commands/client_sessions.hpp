@@ -120,6 +120,17 @@ public:
     /// The same, to read.
     std::map<std::uint64_t, std::string> const& unconfirmed() const noexcept { return unconfirmed_; }
 
+    /// The last command whose skip_record has passed. A member that was away may repeat that record.
+    /// A snapshot keeps this only while the skip is unconfirmed.
+    std::uint64_t last_skip() const noexcept { return last_skip_; }
+    /// Returns false if the state has the effect of that command.
+    bool pass_skip(std::uint64_t command)
+    {
+        if (skipped_.erase(command) != 0 && command > last_skip_)
+            last_skip_ = command;
+        return command <= last_skip_;
+    }
+
     /// Writes all sessions.
     template <class Archive>
     void save(Archive& ar) const
@@ -178,6 +189,7 @@ public:
         }
         if (count & unconfirmed_follow)
             ar >> unconfirmed_;
+        last_skip_ = unconfirmed_.empty() ? 0 : unconfirmed_.rbegin()->first;
     }
 
 private:
@@ -216,6 +228,7 @@ private:
     detail::refused_clients refused_;
     std::set<std::uint64_t> skipped_;
     std::map<std::uint64_t, std::string> unconfirmed_;
+    std::uint64_t last_skip_ = 0;
 };
 
 } // namespace perdure::detail

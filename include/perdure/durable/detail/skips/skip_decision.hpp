@@ -40,9 +40,9 @@ namespace perdure::detail {
  * Invariants:
  *   1. a skip follows the throws of a majority. Unless it is ordered, it also follows no record
  *      that shows the command as applied;
- *   2. at most one skip of a command takes effect. Its writer is the author of the first request,
- *      claim or order who is still a member. Each member first commits its own request or vote,
- *      after which the group ignores the records of its earlier runs.
+ *   2. a command gets a second skip only after a claim, which makes all readers expect that. Each
+ *      member first commits its own request or vote, after which the group ignores the records of
+ *      its earlier runs.
  */
 class skip_decision {
 public:
@@ -169,10 +169,11 @@ private:
         return m == g.all.end() ? nullptr : &*m;
     }
 
+    /// The first author of a request, claim or order that this member can count on.
     static member const* writer_of(ballot const& b, group const& g)
     {
         for (auto const disk : b.writer_disks)
-            if (auto const* const m = with_disk(g, disk))
+            if (auto const* const m = with_disk(g, disk); m && m->is_connected)
                 return m;
         return nullptr;
     }
@@ -204,10 +205,11 @@ private:
             majority_at_ = majority_at_.value_or(now);
         if (is_justified && g.has_majority &&
             (all_threw(b, g, &member::is_connected) || now >= *majority_at_ + grace)) {
-            if (writer && writer->id == doubt_.self)
+            bool const writes = writer && writer->id == doubt_.self;
+            if (writes && (b.has(step::claim) || b.writer_disks.front() == writer->disk))
                 return {.record = step::skip};
             bool const may_request = taker && taker->is_connected && !has_taker_thrown;
-            if (!writer && !may_request && g.knows_claims && proposed_ != step::claim)
+            if ((writes || (!writer && !may_request)) && g.knows_claims && proposed_ != step::claim)
                 return {.record = step::claim};
         }
         bool const has_all = b.throwers.size() >= g.all.size() && all_threw(b, g, &member::votes);
@@ -215,9 +217,8 @@ private:
             return {};
         if (!g.has_majority)
             return {.obstacle = "it has not thrown on a majority"};
-        if (is_justified && writer)
-            return {.obstacle = "member " + std::to_string(writer->id) +
-                                " has begun its skip, and must be started or removed"};
+        if (is_justified)
+            return {.obstacle = "the member that must write its skip does not"};
         return {.obstacle = may_be_acknowledged};
     }
 

@@ -82,12 +82,11 @@ public:
     bool must_rebuild_before(skip_record const& r, position at)
     {
         auto const& state = parts_.state;
-        if (state.has_skipped(r.at))
-            return false;
         if ((r.what == step::request || r.what == step::vote) && parts_.member &&
-            !state.will_skip(r.at))
+            !state.will_skip(r.at) && !state.sessions().skipped().contains(r.at))
             propose(step::objection, r.at);
-        if (r.what != step::skip || at == held_ || r.at < runner_.saver_.base().next)
+        if (r.what != step::skip || state.has_skipped(r.at) || at == held_ ||
+            r.at < runner_.saver_.base().next)
             return false;
         runner_.tell({durable_event_kind::differs,
                       r.at,
@@ -188,6 +187,12 @@ public:
         auto const& all = parts_.state.sessions().unconfirmed();
         if (all.empty() || all.begin()->first > at)
             return {};
+        for (auto const& m : parts_.member->view_for({}).all)
+            if (!m.is_connected) // Its own skip may still arrive; see client_sessions::last_skip.
+                return explained(
+                    asio::error::invalid_argument,
+                    "member " + std::to_string(m.id) +
+                        " is away, and may have begun these skips; start or remove it");
         // A position in the future must not confirm skips that the operator has not seen.
         auto const last = std::prev(all.upper_bound(at))->first;
         if (confirmed_ != last && !propose(step::confirm, last))
