@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
+#include "tuple_like.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/durable/detail/commands/result_sums.hpp>
 #include <perdure/durable/detail/commands/skip_record.hpp>
@@ -138,17 +139,6 @@ struct timed_reply {
     mutable long microseconds = 0;
     void serialize(auto& archive, unsigned) { archive& number; }
 };
-/// A structured binding refuses a const object of this class.
-struct tuple_like {
-    long number = 0;
-    template <std::size_t>
-    long& get()
-    {
-        return number;
-    }
-    void serialize(auto& archive, unsigned) { archive& number; }
-};
-
 /// A machine whose process is killed after each life.
 template <class Account = charging_account>
 struct bank_machine : simulated_group<> {
@@ -261,11 +251,6 @@ std::string hex_of(std::span<std::byte const> bytes)
 }
 
 } // namespace
-
-template <>
-struct std::tuple_size<tuple_like> : std::integral_constant<std::size_t, 1> {};
-template <>
-struct std::tuple_element<0, tuple_like> : std::type_identity<long> {};
 
 TEST_CASE("replay: other results are refused, until the program accepts them", "[durable][sim]")
 {
