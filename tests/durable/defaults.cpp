@@ -12,6 +12,7 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <fcntl.h>
@@ -108,7 +109,8 @@ struct one_machine {
             return ec;
         for (auto const amount : commands)
             wait(state.async_execute(amount));
-        balance = state.state().balance;
+        if (std::ranges::count(state.problems(), problem_kind::stopped, &health_problem::kind) == 0)
+            balance = state.state().balance;
         auto const began = cluster.now();
         if (closes)
             CHECK(!wait(state.async_close()));

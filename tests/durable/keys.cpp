@@ -248,7 +248,8 @@ struct linked_node {
 /// A trial notices a load into `shared` only by its position in the snapshot.
 struct talkative {
     static constexpr bool exactly_once = true;
-    static inline long* shared = nullptr;
+    static inline std::string* shared =
+        nullptr; ///< With a number, commands would wait for the trial.
     std::string kept;
 
     std::string apply(put const& p)
@@ -475,7 +476,7 @@ TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[dura
 {
     simulation::cluster machines(1);
     machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
-    auto const shared = std::make_unique<long>(1);
+    auto const shared = std::make_unique<std::string>("x");
     talkative::shared = shared.get();
     long const state_bytes = GENERATE(10, 5 << 20);
     bool has_skipped_trial = false;
@@ -504,10 +505,10 @@ TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[dura
     for (int i = 0; i != 2; ++i) { // The first one shows that they are large.
         has_skipped_trial = false;
         std::optional<error_code> taken;
-        long const before = *shared;
+        auto const before = *shared;
         asio::post(state->get_executor(), [&] {
             state->async_snapshot([&](error_code ec, snapshot_info const&) { taken = ec; });
-            ++*shared;
+            *shared += 'x';
         });
         REQUIRE(!once(100 + i, 1));
         REQUIRE(machines.run_until([&] { return taken.has_value(); }, 1min));
@@ -516,7 +517,7 @@ TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[dura
         CHECK(has_skipped_trial);
         open();
         // Only a large state is still encoded after the call, while commands wait.
-        CHECK(*shared == before + (i == 1 && state_bytes != 10 ? 1 : 0));
+        CHECK(*shared == before + (i == 1 && state_bytes != 10 ? "x" : ""));
     }
     for (int const key : {0, 49, 100, 101})
         CHECK(once(key, 2) == errc::key_reused);

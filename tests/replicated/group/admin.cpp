@@ -498,7 +498,7 @@ TEST_CASE("admin: wrong requests are refused, and too many wait at their caller"
     c.send(1, std::vector{std::byte{14}, std::byte{1}});
     CHECK(c.ask(1, {.version = 2}).result == outcome::unsupported);
     CHECK(c.answers() == 1);
-    CHECK(c.ask(1, {.what = command{9}}).result == outcome::unsupported);
+    CHECK(c.ask(1, {.what = command{12}}).result == outcome::unsupported);
     CHECK(c.ask(1, {.what = command::remove}).result == outcome::refused);
     CHECK(c.ask(1, {.what = command::add, .who = 4, .role = member_role::joining}).result ==
           outcome::refused);
