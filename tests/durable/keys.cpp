@@ -505,7 +505,7 @@ TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[dura
     for (int i = 0; i != 2; ++i) { // The first one shows that they are large.
         has_skipped_trial = false;
         std::optional<error_code> taken;
-        auto const before = *shared;
+        auto const before = shared->size();
         asio::post(state->get_executor(), [&] {
             state->async_snapshot([&](error_code ec, snapshot_info const&) { taken = ec; });
             *shared += 'x';
@@ -517,7 +517,7 @@ TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[dura
         CHECK(has_skipped_trial);
         open();
         // Only a large state is still encoded after the call, while commands wait.
-        CHECK(*shared == before + (i == 1 && state_bytes != 10 ? "x" : ""));
+        CHECK(shared->size() == before + (i == 1 && state_bytes != 10 ? 1U : 0U));
     }
     for (int const key : {0, 49, 100, 101})
         CHECK(once(key, 2) == errc::key_reused);

@@ -210,11 +210,11 @@ struct deployment : simulated_group<> {
             auto& state = *s;
             return std::make_shared<process>(process{
                 s,
-                [&state](auto done) {
+                [&state](auto const& done) {
                     state.async_execute(500L, [done](error_code ec, auto const&) { done(ec); });
                 },
                 [&state] { return state.state().balance; }, [&state] { return state.problems(); },
-                [&state](auto done) {
+                [&state]([[maybe_unused]] auto const& done) {
                     if constexpr (!IsMember)
                         state.async_snapshot(done);
                 }});

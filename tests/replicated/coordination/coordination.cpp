@@ -519,7 +519,7 @@ TEST_CASE("coordination: a dropped lock is free, and a dropped watch hides no ch
     std::optional<coordinated_values> seen;
     auto const watch = [&](std::uint64_t after) {
         seen.reset();
-        g.at(1).async_watch("x", after, [&](error_code, coordinated_values v) { seen = v; });
+        g.at(1).async_watch("x", after, [&](error_code, coordinated_values const& v) { seen = v; });
         REQUIRE(g.run_until([&] { return seen.has_value(); }, 10s));
     };
     watch(0);
