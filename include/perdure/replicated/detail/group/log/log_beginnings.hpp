@@ -37,6 +37,8 @@ public:
     /// The record from which the log continues from that snapshot, if that is its newest beginning.
     std::optional<position> record_of(log_index snapshot) const
     {
+        if (unfinished_ && unfinished_->snapshot == snapshot)
+            return unfinished_->at;
         if (all_.empty() || all_.back().snapshot != snapshot)
             return std::nullopt;
         return all_.back().at;
