@@ -139,6 +139,9 @@ private:
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
+        } else if constexpr (std::is_same_v<T, detail::read_response>) {
+            io(v.id);
+            T::fields(io, v);
         } else if constexpr (requires { v.filled; }) { // The outbox's hard state.
             auto const& [a, b, c, d, e, f, g] = v;
             io(a, b, c, d, e, f, g);
@@ -232,7 +235,9 @@ template struct fields<cq, &cq::commands_, &cq::in_flight_, &cq::sent_, &cq::byt
 using dc = detail::discovery;
 template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_, &dc::calls_>;
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
-                       &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
+                       &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_,
+                       &read_queue::last_shared_ticket_, &read_queue::first_shared_round_,
+                       &read_queue::shared_round_, &read_queue::responses_>;
 using lr = detail::log_retention;
 template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::readable_,
                        &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;

@@ -15,6 +15,8 @@ SHARDED = [
          ("g.identity != 0 && s.identity == g.identity &&", "(BUG || (g.identity != 0 && s.identity == g.identity)) &&")]),
     Bug("reads-own-copy", "search/sharded", "A node answers a query from its own copy, without asking the group.",
         [("if (types_.database) return copy.query_database(", "if (BUG) { read(copy.state()); return done({}); } SAME")]),
+    Bug("reads-by-old-responses", "search/sharded", "The responses to a shard's last shared round confirm its next reads too.",
+        [("add_round(heartbeats.round() + 1, ++shared_round_, now);", "SAME if (BUG && shared_round_ - 1 > first_shared_round_) --rounds_.back().shared_round;")]),
     Bug("drain-ends-early", "search/sharded", "A drained node leaves the map while it still votes.",
         [("n.is_draining && !involved.contains(n.id)",
           "BUG ? n.is_draining && !has_node(map.keepers.wanted, n.id) && std::ranges::none_of(map.shards, [&](auto const& g) {"

@@ -17,6 +17,7 @@
 #include <perdure/replicated/detail/group/admin/admin_message.hpp>
 #include <perdure/replicated/detail/group/health/hash_comparison.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/network/read_link.hpp>
 #include <perdure/replicated/detail/group/versions/group_settings.hpp>
 
 #include <span>
@@ -60,6 +61,21 @@ void check_received(std::span<std::byte const> in)
     encode_message(detail::decode_received(in, ec), received);
     encode_message(decode_message(shared_bytes::copy(in), decoded_ec), decoded);
     fuzz::require(ec == decoded_ec && received == decoded, "both readers agree");
+}
+
+/// The items before a malformed one count.
+template <class Item>
+void check_read_batch(std::span<std::byte const> in)
+{
+    auto const rewritten = [](std::span<std::byte const> batch) {
+        bytes all;
+        detail::read_batch::for_each<Item>(batch, [&all](std::uint32_t group, Item const& item) {
+            detail::read_batch::append(all, group, item);
+        });
+        return all;
+    };
+    auto const once = rewritten(in);
+    fuzz::require(once.size() <= in.size() && rewritten(once) == once, "a batch means the same");
 }
 
 template <class Decode>
@@ -167,6 +183,8 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
               [](group::group_list const& l) { return group::encode(l); });
         check(in, or_error(group::decode_process_response),
               [](group::process_response const& r) { return group::encode(r); });
+        check_read_batch<detail::read_request>(in);
+        check_read_batch<detail::read_response>(in);
         break;
     case 10:
         check(in, or_error(client::decode_welcome), without_client_kind);

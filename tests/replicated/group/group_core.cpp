@@ -7,12 +7,14 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/detail/group/group_core.hpp>
 #include <perdure/replicated/detail/group/network/member_links.hpp>
+#include <perdure/replicated/detail/group/network/read_link.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -720,6 +722,132 @@ TEST_CASE("group core: steps without news do not wake an idle group", "[replicat
     CHECK(sent() == before + 4);
     for (int i = 0; i != 2; ++i) // Neither of its lists of messages keeps memory.
         CHECK(caller.core.step(g.now, false).consensus.data() == nullptr);
+}
+
+namespace {
+
+/// Starts a read, and its shared round. @returns its ticket, and the request for both others.
+std::pair<std::uint64_t, detail::read_request> begin_shared_read(group& g, member& m)
+{
+    REQUIRE(m.core.can_share_reads());
+    auto const ticket = m.core.read_shared(g.now + patience);
+    std::vector<detail::read_request> sent;
+    m.core.begin_shared_round(g.now, [&](member_id, auto const& r) { sent.push_back(r); });
+    REQUIRE(sent.size() == 2);
+    return {ticket, sent.front()};
+}
+
+} // namespace
+
+TEST_CASE("group core: a shared round counts only a voter's response to it", "[replicated][core]")
+{
+    group g(true);
+    REQUIRE(!g.propose(g.leader()));
+    g.run(2s);
+    auto &reader = g.leader(), &other = g.follower();
+    auto const respond = [&](detail::read_request const& r) {
+        return other.core.respond(reader.options.self, r, g.now);
+    };
+    auto const confirmed_by = [&](detail::read_response const& r) {
+        reader.core.receive(r);
+        return reader.core.confirm_reads(g.now);
+    };
+    auto const [first, first_request] = begin_shared_read(g, reader);
+    auto const earlier = respond(first_request).value();
+    auto const [second, request] = begin_shared_read(g, reader);
+    auto const right = respond(request).value();
+    CHECK(reader.core.confirm_reads(g.now) == 0);
+    CHECK(confirmed_by(earlier) == first);
+    reader.core.on_reads_done(first);
+
+    auto const with = [&](auto change) {
+        auto wrong = right;
+        change(wrong);
+        return confirmed_by(wrong);
+    };
+    CHECK(confirmed_by(earlier) == 0);
+    CHECK(with([](auto& r) { ++r.round; }) == 0);
+    CHECK(with([](auto& r) { ++r.disk; }) == 0);
+    CHECK(with([](auto& r) { r.id = 9; }) == 0);
+    CHECK(with([](auto& r) { // It follows a later leader, and has its entry.
+              r.promised = r.promised.next(3);
+              ++r.length;
+          }) == 0);
+    CHECK(confirmed_by(right) == second);
+
+    auto other_history = request;
+    other_history.commit_ballot = request.commit_ballot.next(3);
+    CHECK(!respond(other_history));
+}
+
+TEST_CASE("group core: a shared round waits for the leader's commit index", "[replicated][core]")
+{
+    group g(true);
+    auto &leader = g.leader(), &reader = g.follower();
+    reader.is_cut_off = true;
+    REQUIRE(!g.propose(leader));
+    g.run(10ms);
+    REQUIRE(leader.commands == outcomes{error_code()});
+
+    auto const [ticket, request] = begin_shared_read(g, reader);
+    reader.core.receive(leader.core.respond(reader.options.self, request, g.now).value());
+    CHECK(reader.core.confirm_reads(g.now) == 0);
+    reader.is_cut_off = false;
+    g.run(1s);
+    CHECK(reader.confirmed_reads == ticket);
+    CHECK(reader.core.consensus().point().index == leader.core.consensus().point().index);
+}
+
+TEST_CASE("group core: heartbeats serve a read whose shared round is lost", "[replicated][core]")
+{
+    group g(true);
+    g.run(2s);
+    auto& reader = g.follower();
+    std::uint64_t last = 0;
+    for (int i = 0; i != 100; ++i) { // More rounds than a member remembers.
+        last = begin_shared_read(g, reader).first;
+        g.run(1ms);
+    }
+    CHECK(reader.confirmed_reads > last - 40);
+    g.run(election_timeout);
+    CHECK(reader.confirmed_reads == last);
+}
+
+TEST_CASE("group core: no shared round begins beside a member of 0.8", "[replicated][core]")
+{
+    group g(true);
+    auto &reader = g.leader(), &other = g.follower();
+    auto const ticket = reader.core.read_shared(g.now + patience);
+    auto announced = other.core.settings().announce();
+    announced.limits.level = detail::protocol_level::v0_8;
+    reader.core.receive(other.options.self, detail::group_message::kind::announcement,
+                        encode(announced), g.now);
+    CHECK(!reader.core.can_share_reads());
+    reader.core.begin_shared_round(g.now, [](member_id, auto const&) { FAIL("it is sent"); });
+    g.run(election_timeout);
+    CHECK(reader.confirmed_reads == ticket);
+}
+
+TEST_CASE("group core: the bytes of a batch of reads", "[replicated][core]")
+{
+    using detail::read_response;
+    std::vector<std::byte> batch;
+    detail::read_batch::append(batch, 1, detail::read_request{2, 3, {4, 5}});
+    CHECK(batch == detail::encode_fields(1U, std::uint16_t{28}, std::uint64_t{2}, std::uint64_t{3},
+                                         std::uint64_t{4}, 5U));
+    batch.clear();
+    detail::read_batch::append(batch, 1, read_response{9, 2, 3, {4, 5}, 6, 7, true, false});
+    CHECK(batch == detail::encode_fields(1U, std::uint16_t{46}, std::uint64_t{2}, std::uint64_t{3},
+                                         std::uint64_t{4}, 5U, std::uint64_t{6}, std::uint64_t{7},
+                                         true, false));
+
+    detail::read_batch::append(batch, 8, read_response{});
+    for (std::size_t size = 0; size <= batch.size(); ++size) {
+        std::size_t whole = 0;
+        detail::read_batch::for_each<read_response>(std::span(batch).first(size),
+                                                    [&](auto, auto const&) { ++whole; });
+        CHECK(whole == size / 52);
+    }
 }
 
 TEST_CASE("group core: an idle member stays awake while its write hangs", "[replicated][core]")

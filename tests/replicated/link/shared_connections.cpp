@@ -40,14 +40,16 @@ struct numbers {
     void serialize(auto& archive, unsigned) { archive& all; }
 };
 
+constexpr auto count_of = [](numbers const& n) { return n.all.size(); };
+
 constexpr std::size_t shards = 4;
 using shard = basic_replicated<numbers, long, simulation::world>;
 
 /// Three machines, each with a member of all groups.
-class sharded : public simulated_group<> {
+class many_groups : public simulated_group<> {
 public:
     /// @param budget  the bytes of each process's memory_budget; 0: none
-    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : simulated_group(seed)
+    explicit many_groups(std::uint64_t seed, std::size_t budget = 0) : simulated_group(seed)
     {
         install(3, [this, budget](simulation::world const&, replicated_options const& o) {
             auto p = std::make_shared<process>();
@@ -108,6 +110,12 @@ public:
         return ec ? 0 : count;
     }
 
+    /// How many numbers a linearizable read finds.
+    std::pair<error_code, std::size_t> count(member_id id, std::size_t s)
+    {
+        return wait_for<std::size_t>(at(id, s)->async_query(count_of));
+    }
+
     /// The leader that all these members name; 0 if there is none.
     member_id leader(std::size_t s, std::vector<member_id> const& ids = {1, 2, 3})
     {
@@ -140,7 +148,7 @@ private:
 TEST_CASE("shared connections: groups have one connection for two processes, and end alone",
           "[replicated][sim]")
 {
-    sharded c(1);
+    many_groups c(1);
     for (std::size_t s = 0; s != shards; ++s)
         for (member_id id = 1; id <= 3; ++id)
             CHECK(c.add(id, s) == id);
@@ -177,7 +185,7 @@ TEST_CASE("shared connections: groups have one connection for two processes, and
 TEST_CASE("shared connections: keys outlast a stall of the connections that a group uses",
           "[replicated][sim]")
 {
-    sharded c(1);
+    many_groups c(1);
     auto first = c.options(1, 8), second = c.options(1, 9);
     first.connections = second.connections = std::make_shared<shared_connections>();
     first.network.silence_max = 60s;
@@ -189,7 +197,7 @@ TEST_CASE("shared connections: keys outlast a stall of the connections that a gr
 
 TEST_CASE("shared connections: a group that does not fit is refused by name", "[replicated][sim]")
 {
-    sharded c(1);
+    many_groups c(1);
     auto const refusal = [&](auto change, char const* text) {
         auto o = c.options(1, 9);
         change(o);
@@ -242,7 +250,7 @@ TEST_CASE("shared connections: groups may outlive their loop", "[replicated][sim
 TEST_CASE("shared connections: idle groups cost no more than one, and keep their status",
           "[replicated][sim]")
 {
-    sharded c(1);
+    many_groups c(1);
     for (std::size_t s = 0; s != shards; ++s)
         REQUIRE(c.add(2, s) == 1);
     c.machines.run_for(3s);
@@ -274,13 +282,13 @@ TEST_CASE("shared connections: idle groups cost no more than one, and keep their
 TEST_CASE("shared connections: idle groups replace a leader, and bring a member up to date",
           "[replicated][sim]")
 {
-    sharded c(1);
+    many_groups c(1);
     c.machines.run_for(3s);
     auto const healthy = c.work();
     auto const lost = c.leader(0);
     REQUIRE(lost != 0);
     std::vector<member_id> const others{lost % 3 + 1, (lost + 1) % 3 + 1};
-    auto const name = sharded::name(lost);
+    auto const name = many_groups::name(lost);
     auto const fault = GENERATE(as<std::string>(), "kill", "freeze", "isolate");
     CAPTURE(fault);
     if (fault == "kill")
@@ -314,11 +322,92 @@ TEST_CASE("shared connections: idle groups replace a leader, and bring a member 
     CHECK(c.complaints.empty());
 }
 
+TEST_CASE("shared connections: one message to each peer confirms the reads of all groups",
+          "[replicated][sim]")
+{
+    many_groups c(1);
+    for (std::size_t s = 0; s != shards; ++s)
+        REQUIRE(c.add(2, s) == 1);
+    c.machines.run_for(3s);
+
+    auto const bytes = std::make_shared<std::uint64_t>();
+    c.machines.trace().listen([bytes](simulation::trace_record const& t) {
+        *bytes += t.event == simulation::event::bytes_delivered ? t.amount : 0;
+    });
+    constexpr std::size_t rounds = 100;
+    auto const traffic_of = [&](std::size_t groups) {
+        *bytes = 0;
+        for (std::size_t round = 0; round != rounds; ++round) {
+            std::size_t answers = 0;
+            for (std::size_t s = 0; s != 2 * groups; ++s)
+                c.at(1, s / 2)->async_query(count_of, [&](error_code ec, std::size_t count) {
+                    answers += !ec && count == 1 ? 1 : 0;
+                });
+            c.machines.run_for(15ms);
+            REQUIRE(answers == 2 * groups);
+        }
+        return *bytes;
+    };
+    // Each further group adds only its request and its response for two peers, with no frame of
+    // their own and no heartbeat. A few reads meet a heartbeat of their process, and wake their group.
+    auto const of_one = traffic_of(1), of_all = traffic_of(shards);
+    auto const each = (of_all - of_one) / rounds / (shards - 1) / 2;
+    CHECK(each > 70); // They have 34 and 52 bytes.
+    CHECK(each < 120);
+}
+
+TEST_CASE("shared connections: a read sees each acknowledged command, or fails in time",
+          "[replicated][sim]")
+{
+    many_groups c(1);
+    for (std::size_t count = 1; count != 19; ++count) {
+        c.machines.run_for(count % 2 == 0 ? 0s : 2s); // The group is awake, or idle.
+        REQUIRE(c.add(static_cast<member_id>(count % 3 + 1), 0) == count);
+        auto const before = c.machines.now();
+        CHECK(c.count(static_cast<member_id>(count / 3 % 3 + 1), 0).second == count);
+        CHECK(c.machines.now() - before < 15ms); // It needs no regular heartbeat.
+    }
+
+    c.machines.run_for(3s);
+    auto const leader = c.leader(0), other = leader % 3 + 1;
+    auto const cut = GENERATE(true, false) ? leader : other % 3 + 1;
+    REQUIRE(c.count(cut, 0).second == 18); // Its responses must not count for later reads.
+    c.machines.isolate(many_groups::name(cut));
+    auto const before = c.machines.now();
+    CHECK(c.count(cut, 0).first == errc::unavailable);
+    CHECK(c.machines.now() - before < 5100ms);
+
+    REQUIRE(c.add(other, 0) == 19);
+    c.machines.heal();
+    CHECK(c.count(cut, 0).second == 19);
+    CHECK(c.complaints.empty());
+}
+
+TEST_CASE("shared connections: a query may destroy the groups whose reads share its round",
+          "[replicated][sim]")
+{
+    many_groups c(1);
+    c.machines.run_for(3s);
+    std::vector<error_code> outcomes;
+    for (std::size_t s = 0; s != shards; ++s)
+        c.at(1, s)->async_query(
+            [&](numbers const&) {
+                for (std::size_t other = 1; other != shards; ++other)
+                    c.at(1, other) = nullptr;
+                return true;
+            },
+            [&](error_code ec, bool) { outcomes.push_back(ec); });
+    c.machines.run_for(1s);
+    CHECK(std::ranges::count(outcomes, error_code()) == 1);
+    CHECK(std::ranges::count(outcomes, error_code(asio::error::operation_aborted)) == 3);
+    CHECK(c.add(1, 0) == 1);
+}
+
 TEST_CASE("shared connections: the age of an idle member bounds its staleness", "[replicated][sim]")
 {
     auto const seed = GENERATE(1U, 2U);
     CAPTURE(seed);
-    sharded c(seed);
+    many_groups c(seed);
     std::mt19937 random(seed);
     auto const any_member = [&] { return static_cast<member_id>(random() % 3 + 1); };
     std::vector<std::pair<simulation::duration, std::size_t>> acknowledged; // The time and count.
@@ -328,7 +417,7 @@ TEST_CASE("shared connections: the age of an idle member bounds its staleness", 
         auto const cut = any_member(), caller = any_member();
         for (member_id id = 1; id <= 3; ++id)
             if (id != cut && random() % 2 == 0)
-                c.machines.block(sharded::name(id), sharded::name(cut));
+                c.machines.block(many_groups::name(id), many_groups::name(cut));
         c.at(caller, 0)->async_execute(0, [&](error_code ec, std::size_t count) {
             if (!ec)
                 acknowledged.emplace_back(c.machines.now(), count);
@@ -390,7 +479,7 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
 TEST_CASE("memory budget: the logs of idle groups make room for an active one", "[replicated][sim]")
 {
     constexpr std::size_t budget = 8000;
-    sharded c(1, budget);
+    many_groups c(1, budget);
     std::size_t peak = 0;
     for (std::size_t s = 0; s != shards; ++s) {
         for (std::size_t count = 1; count != 150; ++count) {
@@ -419,7 +508,7 @@ TEST_CASE("memory budget: a group that cannot commit does not block the others",
 {
     CHECK_THROWS_WITH(memory_budget(4095), Catch::Contains("at least 4096"));
     constexpr std::size_t budget = 8000;
-    sharded c(1, budget);
+    many_groups c(1, budget);
     c.close(2, 0);
     c.close(3, 0);
     c.machines.run_for(1s);

@@ -178,7 +178,7 @@ public:
     }
 
     /// Whether the report comes from a voter that still has its configured disk.
-    static bool counts(member_report const& r, configuration const& members)
+    static bool counts(auto const& r, configuration const& members)
     {
         auto const* const m = members.find(r.id, r.disk);
         return m && m->role == member_role::voter;

@@ -28,6 +28,7 @@
 #include <perdure/replicated/detail/consensus/replica/replica_state.hpp>
 #include <perdure/replicated/detail/consensus/replica/replication.hpp>
 #include <perdure/replicated/detail/consensus/replica_effects.hpp>
+#include <perdure/replicated/detail/consensus/shared_reads.hpp>
 #include <perdure/replicated/on_disk.hpp>
 #include <perdure/replicated/replica_options.hpp>
 #include <perdure/time.hpp>
@@ -36,6 +37,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -133,6 +135,7 @@ public:
             s_.log.go_on_from(s_.applied.index, s_.applied.proposed);
         s_.log.begin_with_history(s_.random | 1);
         s_.heartbeats.begin(s_.random);
+        s_.reads.start(s_.random);
         s_.election.seen({}, now);
         s_.discovery.start(now);
         s_.started_at = now;
@@ -171,7 +174,7 @@ public:
             return;
         if (divergence_notice::is(m))
             return s_.heartbeats.diverged(m.from, divergence_notice::of(m).index);
-        if (catching_up::contradicts_committed_entry(s_, m))
+        if (catching_up::contradicts_committed_entry(s_, m.chosen, commit_ballot(m)))
             return catching_up::report_divergence(s_, m);
         // The ballot of a non-member binds no quorum. That of a disk that is about to be admitted
         // counts, because it may have campaigned before a removal.
@@ -361,6 +364,64 @@ public:
                s_.connections.expects_burst();
     }
 
+    // -- reads that a process confirms for all its groups, without steps: see shared_reads.hpp
+
+    bool can_share_reads() const { return !s_.outbox.silent() && s_.me().has_group(); }
+    /// As read(), but call begin_shared_round() in place of step(). If that round gets too few
+    /// responses, the heartbeats of later steps serve the read.
+    std::uint64_t read_shared() { return s_.reads.push_shared(); }
+    /// @returns the request for the other voters; nothing if all reads have a round.
+    std::optional<read_request> begin_shared_round(time_point now)
+    {
+        if (!s_.reads.lacks_round())
+            return std::nullopt;
+        return read_request{.round = s_.reads.begin_shared(s_.heartbeats, now),
+                            .chosen = s_.log.chosen(),
+                            .commit_ballot = s_.log.proposed(s_.log.chosen())};
+    }
+    std::optional<read_response> respond(read_request const& r, time_point now) const
+    {
+        if (!can_share_reads() ||
+            catching_up::contradicts_committed_entry(s_, r.chosen, r.commit_ballot))
+            return std::nullopt;
+        auto const own = s_.me().report(now);
+        return read_response{.id = s_.options.self,
+                             .round = r.round,
+                             .disk = s_.log.disk(),
+                             .promised = own.promised,
+                             .length = own.length,
+                             .chosen = own.chosen,
+                             .leads = own.leads,
+                             .leased = own.leased};
+    }
+    /// Call it after a response, whose receiver may wait for the messages that a leader delays.
+    /// @returns whether there are any, so that a step is due.
+    bool hurry()
+    {
+        bool const delays = s_.role.leading() && (s_.role.owes_commit() || s_.role.holds_entries());
+        if (delays)
+            s_.delay.hurry();
+        return delays;
+    }
+    /// If this raises the commit index, a step is due.
+    void receive(read_response const& r)
+    {
+        if (s_.outbox.silent() || !s_.heartbeats.find(r.id) || !s_.reads.hear(r))
+            return;
+        if (r.leads)
+            replica_heartbeats::take_commit_index(s_, r.id, r.disk, r.promised, r.chosen);
+    }
+    /// A read is confirmed here, once the responses to a later round give a read_index(), and this
+    /// member has applied the log up to there. Each step calls it. @returns the last such ticket.
+    std::uint64_t confirm_reads(time_point now)
+    {
+        if (s_.quorum && s_.reads.has_rounds())
+            s_.reads.look(s_.applied.index, s_.me().report(now), s_.heartbeats, s_.applied.members,
+                          s_.quorum->sizes());
+        return s_.reads.done();
+    }
+    bool has_unconfirmed_reads() const { return !s_.reads.empty(); }
+
     // -- an operator's requests, which only the leader can carry out
 
     change_outcome add(member_id id, std::string address, time_point now,
@@ -426,7 +487,7 @@ public:
             s_.streams.step(s_.me(), s_.first_readable(), s_.outbox, disk.reads, now);
         s_.follower.reply(s_.log, s_.outbox);
         s_.catch_up.pace_requests(s_.outbox.next().messages);
-        confirm_reads(now);
+        s_.outbox.next().reads = confirm_reads(now);
         s_.outbox.next().deadline = next_deadline(now);
         effects_ = s_.outbox.finish(s_.log, s_.options.message_bytes, s_.options.rewrite_bytes,
                                     std::move(effects_), disk.records);
@@ -569,16 +630,6 @@ private:
         s_.catch_up.tick(s_.me(), s_.group_to_follow(now), s_.follower, s_.outbox, now);
         forwarder_.tick(s_.me(), s_.commands, now);
         membership_.bootstrap_if_due(s_, now);
-    }
-
-    // A read is confirmed here, once the responses to a later heartbeat give a read_index(), and
-    // this member has applied the log up to there.
-    void confirm_reads(time_point now)
-    {
-        if (s_.quorum)
-            s_.reads.look(s_.applied.index, s_.me().report(now), s_.heartbeats, s_.applied.members,
-                          s_.quorum->sizes());
-        s_.outbox.next().reads = s_.reads.done();
     }
 
     time_point next_deadline(time_point now)

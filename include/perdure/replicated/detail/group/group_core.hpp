@@ -201,6 +201,50 @@ public:
     }
     void on_reads_done(std::uint64_t up_to) { requests_.end_reads(up_to); }
 
+    // -- reads on shared connections, which need no steps: see the same names in replica_core
+
+    /// An outvoted member decides in each step whether it serves.
+    bool can_share_reads() const
+    {
+        return takes_part() && settings_.level() >= protocol_level::v0_9 &&
+               !verdict_.is_outvoted() && replica_.can_share_reads();
+    }
+    /// The runner must take a step by the read's deadline.
+    std::uint64_t read_shared(time_point deadline)
+    {
+        auto const ticket = replica_.read_shared();
+        requests_.add_read(ticket, deadline);
+        return ticket;
+    }
+    /// Calls `send(member, request)` for each voter that must respond.
+    void begin_shared_round(time_point now, auto send)
+    {
+        auto const request = can_share_reads() ? replica_.begin_shared_round(now) : std::nullopt;
+        if (!request)
+            return;
+        replica_.confirm_reads(now); // A lone voter, or a leader with a lease, needs no response.
+        for (auto const& m : replica_.members().members)
+            if (replica_.has_unconfirmed_reads() && m.role == member_role::voter &&
+                settings_.is_connected(m.id))
+                send(m.id, *request);
+    }
+    std::optional<read_response> respond(member_id to, read_request const& r, time_point now) const
+    {
+        return listens_to(to) ? replica_.respond(r, now) : std::nullopt;
+    }
+    bool hurry_followers() { return replica_.hurry(); }
+    void receive(read_response const& r)
+    {
+        if (listens_to(r.id))
+            replica_.receive(r);
+    }
+    /// As group_effects::confirmed_reads. Precondition: the effects of all steps are done.
+    std::uint64_t confirm_reads(time_point now)
+    {
+        auto const ticket = can_share_reads() ? replica_.confirm_reads(now) : 0;
+        return requests_.has_reads(ticket) ? ticket : 0;
+    }
+
     /// Why no change is accepted. No error if one is.
     error_code change_refusal() const
     {

@@ -95,11 +95,7 @@ public:
     }
     bool has_witnessed(position at) const override { return core_.has_witnessed(at); }
 
-    std::uint64_t begin_read() override
-    {
-        runner_->run_later();
-        return core_.read(parts_.now());
-    }
+    std::uint64_t begin_read() override { return runner_->begin_read(); }
     void compare(position at, std::optional<std::uint64_t> result, std::uint64_t state) override
     {
         result ? core_.results().applied(at, *result, state) : core_.results().begin(at, state);

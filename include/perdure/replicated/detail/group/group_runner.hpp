@@ -23,6 +23,7 @@
 #include <perdure/replicated/detail/group/member_parts.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/replicated/detail/group/network/member_links.hpp>
+#include <perdure/replicated/detail/group/network/read_link.hpp>
 #include <perdure/replicated/detail/group/snapshots/snapshot_exchange.hpp>
 #include <perdure/replicated/detail/group/snapshots/snapshot_turns.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
@@ -55,7 +56,8 @@ namespace perdure::detail {
 template <class World>
 class group_runner final : public runner<group_runner<World>, World>,
                            public log_listener,
-                           private peer_listener {
+                           private peer_listener,
+                           private read_listener {
     using kind = group_message::kind;
     using bytes = std::span<std::byte const>;
     using base = typename group_runner::runner;
@@ -126,8 +128,25 @@ public:
             return ec;
         if (auto const* const tail = core_.beginning().tail())
             connect_members(peers_, tail->members(), parts_.options);
-        core_.on_listening(peers_.share_heartbeats(parts_.options.consensus.election_timeout));
+        auto heartbeats = peers_.share_heartbeats(parts_.options.consensus.election_timeout);
+        if (heartbeats)
+            read_link_ = peers_.share_reads(*this);
+        core_.on_listening(std::move(heartbeats));
         return {};
+    }
+
+    /// See member_log::begin_read.
+    std::uint64_t begin_read()
+    {
+        if (!read_link_ || !core_.can_share_reads()) {
+            run_later();
+            return core_.read(parts_.now());
+        }
+        auto const deadline = after(parts_.now(), parts_.options.patience);
+        if (!steps_by(deadline) && !this->is_posted())
+            step_at(deadline);
+        read_link_->request_round();
+        return core_.read_shared(deadline);
     }
 
     /// A snapshot that begins during a fetch would be older than the fetched one.
@@ -268,10 +287,18 @@ private:
             core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy()),
             health_.deadline());
         health_.expect_step(deadline);
-        if (this->has_alarm() && alarm_deadline_ <= deadline)
+        if (steps_by(deadline))
             return;
         if (has_answered || this->is_posted())
             return run_later();
+        step_at(deadline);
+    }
+    bool steps_by(time_point deadline) const
+    {
+        return this->has_alarm() && alarm_deadline_ <= deadline;
+    }
+    void step_at(time_point deadline)
+    {
         alarm_deadline_ = deadline;
         this->run_at(timer_time(parts_.world, deadline));
     }
@@ -402,9 +429,12 @@ private:
             parts_.owner->on_reads_confirmed(todo.overdue_reads, core_.verdict().refuses()
                                                                      ? majority_verdict::refusal()
                                                                      : errc::unavailable);
-        if (todo.confirmed_reads != 0 && core_.takes_part() &&
-            parts_.owner->on_reads_confirmed(todo.confirmed_reads, {}))
-            core_.on_reads_done(todo.confirmed_reads);
+        run_reads(todo.confirmed_reads);
+    }
+    void run_reads(std::uint64_t up_to)
+    {
+        if (up_to != 0 && core_.takes_part() && parts_.owner->on_reads_confirmed(up_to, {}))
+            core_.on_reads_done(up_to);
     }
 
     /// Follows deliver(), because commands make snapshots due.
@@ -559,6 +589,7 @@ private:
         auto const self = this->shared_from_this(); // A query may destroy the owner.
         auto const inside = enter();
         auto const what = static_cast<kind>(all.front());
+        has_input_ = has_input_ || what != kind::query; // A query asks for a step if it needs one.
         if (!core_.receive(from, what, all.subspan(1), parts_.now()))
             route(from, what, all.subspan(1));
     }
@@ -592,12 +623,56 @@ private:
             return;
         auto const what = static_cast<kind>(all.front());
         core_.refresh(parts_.now());
+        has_input_ = has_input_ || what != kind::query;
         if (what == kind::admin_request)
             admin_->received(from, rights == peer_rights::client, all.subspan(1), parts_.now());
         else if (client_message::is_from_client(what))
             message_received(from, all);
     }
-    void messages_end() override { run(); }
+    void messages_end() override
+    {
+        if (std::exchange(has_input_, false) || this->is_posted())
+            run();
+    }
+
+    void begin_read_round() override
+    {
+        core_.begin_shared_round(parts_.now(), [this](member_id to, read_request const& r) {
+            read_link_->add_request(to, r);
+        });
+        run_shared_reads();
+    }
+    std::optional<read_response> read_requested(member_id from, read_request const& r) override
+    {
+        auto const response = core_.respond(from, r, parts_.now());
+        if (response && core_.hurry_followers())
+            run_later();
+        return response;
+    }
+    void read_responded(read_response const& r) override
+    {
+        core_.receive(r);
+        run_shared_reads();
+    }
+    void run_shared_reads()
+    {
+        auto const& replica = core_.consensus();
+        if (replica.point().index < replica.log().chosen())
+            run_later();
+        // That step confirms them. It also finishes an earlier one that the program's exception
+        // has left, after which the state may lack entries.
+        if (this->is_posted() || !core_.requests().has_reads(~std::uint64_t{0}))
+            return;
+        auto const self = this->shared_from_this(); // A query may destroy the owner.
+        auto const inside = enter();
+        run_reads(core_.confirm_reads(parts_.now()));
+    }
+    /// A member with such reads stays awake, and its heartbeats serve them.
+    void check_reads() override
+    {
+        if (core_.consensus().has_unconfirmed_reads())
+            wake();
+    }
 
     void peer_connected(member_id who, std::uint64_t boot) override
     {
@@ -651,6 +726,9 @@ private:
     std::weak_ptr<database_driver> database_;
     std::shared_ptr<admin_service> admin_;
     std::shared_ptr<client_service<World>> clients_;
+
+    read_link* read_link_ = nullptr; ///< Only on shared connections.
+    bool has_input_ = false;         ///< A message of this batch needs a step.
 
     time_point alarm_deadline_{};  ///< On the core's clock.
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.

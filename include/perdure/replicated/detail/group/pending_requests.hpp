@@ -182,6 +182,10 @@ public:
         for (; !deferred_.empty(); take_deferred())
             reject(errc::timed_out, out);
     }
+    bool has_reads(std::uint64_t up_to) const
+    {
+        return !reads_.empty() && reads_.front().ticket <= up_to;
+    }
     void end_reads(std::uint64_t up_to)
     {
         while (has_reads(up_to))
@@ -205,11 +209,6 @@ private:
     {
         members_.index = replica_.members().index;
         return std::exchange(members_, replica_.members()) == replica_.members();
-    }
-
-    bool has_reads(std::uint64_t up_to) const
-    {
-        return !reads_.empty() && reads_.front().ticket <= up_to;
     }
 
     /// Ends the oldest local command without a result.

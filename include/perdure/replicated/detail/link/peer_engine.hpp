@@ -25,6 +25,9 @@
 
 namespace perdure::detail {
 
+class read_link;
+class read_listener;
+
 /** Receives the events and messages of a peer_engine.
  *
  *  Called on the engine's executor, from its own handlers and never inside a call of the engine. A
@@ -136,6 +139,9 @@ public:
     virtual std::vector<peer_link_status> status() const = 0;
     /// As status(), but on shared connections it adds the group's clients.
     virtual std::vector<peer_link_status> status_with_clients() const { return status(); }
+
+    /// Follows share_heartbeats(), and is null likewise. The result lives as long as this object.
+    virtual read_link* share_reads(read_listener&) { return nullptr; }
 };
 
 /** Makes an engine that is not open yet.

@@ -73,13 +73,13 @@ inline void resync_caught_up(replica_state& s)
 
 /// Whether the sender has committed another entry than this member. That takes a disk that was
 /// rolled back. The two then ignore each other, because later entries would hide the difference.
-inline bool contradicts_committed_entry(replica_state const& s, message const& m)
+/// @param theirs  the ballot of the sender's entry at its commit index `chosen`
+inline bool contradicts_committed_entry(replica_state const& s, log_index chosen, ballot theirs)
 {
-    auto const theirs = commit_ballot(m);
-    if (!theirs || m.chosen > s.log.chosen())
+    if (!theirs || chosen > s.log.chosen())
         return false;
     auto const own =
-        m.chosen < s.log.base() ? s.retention.ballots().of(m.chosen) : s.log.proposed(m.chosen);
+        chosen < s.log.base() ? s.retention.ballots().of(chosen) : s.log.proposed(chosen);
     return own && own != theirs;
 }
 

@@ -113,17 +113,24 @@ public:
         auto const response = heartbeat_response::of(m);
         s.connections.on_response(m.from, response, s.election.leader(), now);
         note_exclusion(s, m, now);
-        // The accept with this commit index may wait behind many entries.
-        if (response.is_settled_leader && s.connections.is_connected(m.from) &&
-            s.is_from_member(m) && s.has_highest_ballot(m) && s.log.accepted() == m.attempt &&
-            !s.is_stalled())
-            s.log.choose(m.chosen);
+        if (response.is_settled_leader)
+            take_commit_index(s, m.from, m.disk, m.attempt, m.chosen);
         if (response.known_leader)
             s.election.seen(response.known_leader,
                             response.heartbeat_sent_at - response.since_quorum_contact);
         s.update_timeout();
         s.note_quorum_contact(now);
         return true;
+    }
+
+    /// Takes it from a leader's response, because the accept with it may wait behind many entries.
+    static void take_commit_index(replica_state& s, member_id leader, std::uint64_t disk,
+                                  ballot attempt, log_index chosen)
+    {
+        if (chosen > s.log.chosen() && s.connections.is_connected(leader) &&
+            s.applied.members.find(leader, disk) && attempt.member == leader &&
+            attempt >= s.log.promised() && attempt == s.log.accepted() && !s.is_stalled())
+            s.log.choose(chosen);
     }
 
 private:

@@ -9,6 +9,7 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/detail/group/network/read_link.hpp>
 #include <perdure/replicated/detail/group/network/shared_link.hpp>
 #include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
@@ -41,7 +42,7 @@ inline constexpr char shared_cluster_name[] = "perdure groups";
  * options.hpp includes this file, so only templates can read replicated_options here.
  */
 template <class World>
-class link_share final : public peer_engine {
+class link_share final : public peer_engine, private read_link {
 public:
     /// @throws std::invalid_argument if the options conflict with those of the first group.
     link_share(World world, std::same_as<replicated_options> auto const& o, peer_listener& listener)
@@ -127,6 +128,7 @@ public:
     void stop() override
     {
         group_->listener = nullptr;
+        group_->reader = nullptr;
         if (auto const l = std::exchange(link_, nullptr))
             l->leave(group_, false);
     }
@@ -165,6 +167,11 @@ public:
     share_heartbeats(std::chrono::nanoseconds election_timeout) override
     {
         return link_ ? link_->share_heartbeats(*group_, election_timeout) : nullptr;
+    }
+    read_link* share_reads(read_listener& reader) override
+    {
+        group_->reader = &reader;
+        return this;
     }
     void tolerate_silence(member_id id, std::chrono::nanoseconds length) override
     {
@@ -208,6 +215,17 @@ public:
 
 private:
     using link = shared_link<World>;
+
+    void request_round() override
+    {
+        if (link_)
+            link_->request_read_round(group_);
+    }
+    void add_request(member_id to, read_request const& r) override
+    {
+        if (link_)
+            link_->add_read_request(*group_, to, r);
+    }
 
     World world_;
     asio::any_io_executor executor_;

@@ -13,10 +13,12 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/network/read_link.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/replicated/detail/link/process_heartbeats.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/run_on.hpp>
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/replicated/detail/link/make_peer_engine.hpp>
@@ -58,6 +60,10 @@ struct linked_group {
         idle_point reported{}; ///< The value of `idle` that the peer has.
     };
     id_map<member_id, numbers> connected{}; ///< As reported to the listener.
+
+    read_listener* reader = nullptr; ///< Null for a client, and after the group has stopped.
+    /// Whether it is in these lists of its link.
+    bool is_receiver = false, awaits_read_round = false, awaits_read_check = false;
 };
 
 /* Multiplexes several groups over one peer_engine.
@@ -71,7 +77,8 @@ struct linked_group {
  * The groups' identities precede each list, under a number that no group has. A group with
  * another identity counts as missing from the list.
  *
- * Two more such numbers carry the process_heartbeats and their responses.
+ * Two more such numbers carry the process_heartbeats and their responses. Another two carry a
+ * read_batch with the requests of all groups that have new reads, and its responses.
  *
  * Invariants:
  * 1. A group listens only while it is open, under its own number.
@@ -88,6 +95,8 @@ public:
     static constexpr std::uint32_t identities_number = 0xffff'ffff;
     static constexpr std::uint32_t heartbeat_number = 0xffff'fffe;
     static constexpr std::uint32_t response_number = 0xffff'fffd;
+    static constexpr std::uint32_t read_requests_number = 0xffff'fffc;
+    static constexpr std::uint32_t read_responses_number = 0xffff'fffb;
 
     shared_link(World const& world, peer_link_options options)
         : world_(world), sync_timer_(world), heartbeat_alarm_(world)
@@ -194,6 +203,32 @@ public:
                 p->second.idle_changes.insert(numbers.local);
     }
 
+    /// These two as in read_link.
+    void request_read_round(group_ptr const& g)
+    {
+        if (!std::exchange(g->awaits_read_check, true))
+            read_checks_.push_back(g);
+        if (std::exchange(g->awaits_read_round, true))
+            return;
+        read_rounds_.push_back(g);
+        if (read_rounds_.size() == 1)
+            run_on(engine_->executor(), [weak = this->weak_from_this()] {
+                if (auto const self = weak.lock())
+                    self->begin_read_rounds();
+            });
+    }
+    void add_read_request(linked_group const& g, member_id to, read_request const& r)
+    {
+        auto const numbers = g.connected.find(to);
+        auto const p = peers_.find(to);
+        if (numbers == g.connected.end() || p == peers_.end())
+            return;
+        auto& batch = p->second.read_requests;
+        read_batch::append(batch, numbers->second.remote, r);
+        if (batch.size() >= read_batch::request_bytes_max)
+            send_read_batch(to, read_requests_number, batch);
+    }
+
     /// The groups' logs are spread over channels, so that a long entry delays only some groups.
     /// @param number  the one that the sender has given the group
     static std::uint8_t channel_of(std::uint32_t number, std::uint8_t channel)
@@ -247,6 +282,7 @@ private:
         bool has_members = false; ///< It has members of our groups, so it gets heartbeats.
         /// The numbers of our groups whose idle point it may lack.
         std::set<std::uint32_t> idle_changes{};
+        std::vector<std::byte> read_requests{}; ///< The read_batch that is being collected.
     };
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -395,6 +431,7 @@ private:
             if (p.has_members)
                 engine_->send(id, 0, message);
         schedule_heartbeat();
+        check_reads();
         for (auto const id : silent)
             for_each_group([id](linked_group& g) {
                 if (g.connected.contains(id))
@@ -448,6 +485,69 @@ private:
                 g->second->listener->peer_idle(from, at);
         heartbeats_->on_response(from, time_point(std::chrono::nanoseconds(response->sent_at)),
                                  world_.now_with_suspend());
+    }
+
+    // -- the reads of all groups
+
+    void begin_read_rounds()
+    {
+        auto const all = std::exchange(read_rounds_, {});
+        for (auto const& g : all) // First, because the program may throw, or read again.
+            g->awaits_read_round = false;
+        for (auto const& g : all)
+            if (g->reader)
+                g->reader->begin_read_round();
+        for (auto& [id, p] : peers_)
+            send_read_batch(id, read_requests_number, p.read_requests);
+    }
+
+    /// Leaves the batch empty. If the send queue is full, check_reads() makes up for it.
+    void send_read_batch(member_id to, std::uint32_t number, std::vector<std::byte>& batch)
+    {
+        if (batch.empty())
+            return;
+        buffer_.clear();
+        byte_writer(buffer_).u32(number);
+        parts_.assign({buffer_, batch});
+        engine_->send_parts(to, 0, parts_);
+        batch.clear();
+    }
+
+    /// Null unless that group is a member here, and is connected to that peer.
+    linked_group const* reading_group(std::uint32_t number, member_id peer_id) const
+    {
+        auto const g = listening_.find(number);
+        return g != listening_.end() && g->second->reader && g->second->connected.contains(peer_id)
+                   ? g->second.get()
+                   : nullptr;
+    }
+
+    void on_read_requests(member_id from, std::span<std::byte const> batch)
+    {
+        read_batch::for_each<read_request>(batch, [&](std::uint32_t number, read_request const& r) {
+            if (auto const* const g = reading_group(number, from))
+                if (auto const response = g->reader->read_requested(from, r))
+                    read_batch::append(read_responses_, g->connected.at(from).remote, *response);
+        });
+        send_read_batch(from, read_responses_number, read_responses_);
+    }
+
+    void on_read_responses(member_id from, std::span<std::byte const> batch)
+    {
+        read_batch::for_each<read_response>(batch, [&](std::uint32_t number, read_response r) {
+            r.id = from;
+            if (auto const* const g = reading_group(number, from))
+                g->reader->read_responded(r);
+        });
+    }
+
+    void check_reads()
+    {
+        for (auto const& g : std::exchange(read_checks_, {})) {
+            g->awaits_read_check = false;
+            if (g->reader)
+                g->reader->check_reads();
+        }
     }
 
     /// Calls `f` for each group. It works on a copy, because a listener may open, close and destroy
@@ -518,11 +618,15 @@ private:
             return on_heartbeat(from, message.subspan(header_bytes));
         if (number == response_number && rights == peer_rights::member)
             return on_response(from, message.subspan(header_bytes));
+        if (number == read_requests_number && rights == peer_rights::member)
+            return on_read_requests(from, message.subspan(header_bytes));
+        if (number == read_responses_number && rights == peer_rights::member)
+            return on_read_responses(from, message.subspan(header_bytes));
         auto const to = listening_.find(number);
         if (to == listening_.end())
             return; // It was sent before the group closed.
         auto const g = to->second;
-        if (std::ranges::find(receivers_, g) == receivers_.end())
+        if (!std::exchange(g->is_receiver, true))
             receivers_.push_back(g);
         if (rights == peer_rights::member)
             g->listener->message_received(from, message.subspan(header_bytes));
@@ -546,7 +650,10 @@ private:
     void messages_end() override
     {
         auto const self = this->shared_from_this();
-        for (auto const& g : std::exchange(receivers_, {}))
+        auto const all = std::exchange(receivers_, {});
+        for (auto const& g : all) // First, because the program may throw.
+            g->is_receiver = false;
+        for (auto const& g : all)
             if (g->listener)
                 g->listener->messages_end();
     }
@@ -569,6 +676,9 @@ private:
     std::uint32_t last_number_ = 0;
     std::vector<group_ptr> receivers_; ///< The groups that received messages in this batch.
     std::vector<group_ptr> left_;      ///< The groups that left since the last sync().
+    std::vector<group_ptr> read_rounds_; ///< The groups that have new reads.
+    std::vector<group_ptr> read_checks_; ///< The groups that had reads since the last heartbeat.
+    std::vector<std::byte> read_responses_; ///< Empty between messages.
     group_ptr last_; ///< The last group, which waits for the connections to close.
     id_map<member_id, peer> peers_;
     std::vector<std::byte> buffer_;

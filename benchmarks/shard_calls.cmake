@@ -1,0 +1,1 @@
+perdure_benchmark(shard_calls PARTS sharded)
