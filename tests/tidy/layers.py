@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 PAGE = "docs/architecture.md"
 SORTED_PARTS = ("wal", "snapshot", "replicated")  # Each private file of these is in a folder.
+GROUP = "replicated/detail/group/"
 
 
 class Include(NamedTuple):
@@ -89,6 +90,17 @@ def check_folders(listed: dict[str, list[str]], entries: set[str], includes: lis
                 yield f"{PAGE}:1: {folder} includes {other}, which is not above it"
 
 
+def check_group(listed: dict[str, list[str]], folders: set[str], includes: list[Include]) -> Iterator[str]:
+    """A folder includes the folders above it, group_effects.hpp, and the files that its row names."""
+    yield from missing_rows(set(listed), folders)
+    for row, (folder, files) in enumerate(listed.items()):
+        free = (*list(listed)[: row + 1], "group_effects.hpp")
+        inner = [(place, used.removeprefix(GROUP)) for place, user, used in includes if user.startswith(GROUP + folder) and used.startswith(GROUP)]
+        upward = [(place, used) for place, used in inner if not used.startswith(free)]
+        yield from (f"{place}: by {PAGE}, group/{folder} does not include {used}" for place, used in upward if used not in files)
+        yield from (f"{PAGE}:1: the row of group/{folder} need not name {file}" for file in files if file not in {used for _, used in upward})
+
+
 def breaches(root: Path) -> Iterator[str]:
     headers = root / "include/perdure"
     page, includes = (root / PAGE).read_text(), list(includes_in(root))
@@ -97,3 +109,5 @@ def breaches(root: Path) -> Iterator[str]:
     for part in SORTED_PARTS:
         entries = {entry.name + "/" * entry.is_dir() for entry in (headers / part / "detail").iterdir()}
         yield from check_folders(table(page, f"| `{part}/detail/` | job | includes |"), entries, list(private_includes(part, includes)))
+    folders = {entry.name + "/" for entry in (headers / GROUP).iterdir() if entry.is_dir()}
+    yield from check_group(table(page, f"| `{GROUP}` | job | also includes |"), folders, includes)
