@@ -530,7 +530,9 @@ TEST_CASE("group core: a member that has reconnected counts only once it has ans
     auto& restarted = g.follower();
     auto const id = restarted.options.self;
     auto const next = id % 3 + 1;
-    auto const status_of = [&](member_id who) { return core.status(g.now).members.at(who - 1); };
+    auto const status_of = [&](member_id who) {
+        return core.status(g.now, false).members.at(who - 1);
+    };
     REQUIRE(status_of(next).can_stop);
 
     restarted.is_cut_off = true; // Its disk may be empty now.
@@ -908,7 +910,7 @@ TEST_CASE("group core: a member that is too old is refused until it reconnects",
         bytes = encode(detail::announcement());
         leader.receive(old, kind::announcement, std::span(bytes).first(38), g.now);
     }
-    auto const seen = [&] { return leader.status(g.now).members.at(old - 1); };
+    auto const seen = [&] { return leader.status(g.now, false).members.at(old - 1); };
     g.run(3s);
     CHECK(leader.refuses(old));
     CHECK(seen().older);

@@ -80,7 +80,7 @@ struct read_round {
     std::uint64_t round = 0;        ///< The first round of heartbeats that counts.
     std::uint64_t shared_round = 0; ///< The first shared round that counts.
     time_point asked{};             ///< When it began.
-    std::uint64_t ticket = 0; ///< The last read that started before it.
+    std::uint64_t ticket = 0;       ///< The last read that started before it.
     /// The read index; the maximum while it is unknown.
     log_index index = (std::numeric_limits<log_index>::max)();
 };
@@ -135,9 +135,11 @@ public:
     {
         for (auto i = rounds_.size(); i-- != 0;) {
             auto& r = rounds_[i];
-            r.index = (std::min)(r.index, read_index(r.shared_round, own, responses_, members, enough));
+            r.index =
+                (std::min)(r.index, read_index(r.shared_round, own, responses_, members, enough));
             if (r.index > applied)
-                r.index = (std::min)(r.index, read_index(r.round, own, others.reports(), members, enough));
+                r.index = (std::min)(r.index,
+                                     read_index(r.round, own, others.reports(), members, enough));
             if (r.index > applied)
                 continue;
             BOOST_ASSERT(confirmed_ <= r.ticket && r.ticket <= requested_);

@@ -340,6 +340,8 @@ public:
 
     void set_shortest_timeout(std::chrono::nanoseconds timeout)
     {
+        if (timeout == s_.connections.shortest_timeout())
+            return;
         s_.connections.set_shortest_timeout(timeout);
         s_.update_timeout();
     }

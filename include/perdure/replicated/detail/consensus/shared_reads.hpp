@@ -17,8 +17,9 @@ namespace perdure::detail {
 
 struct read_request {
     std::uint64_t round = 0;
-    log_index chosen = 0;   ///< The sender's commit index.
-    ballot commit_ballot{}; ///< Of that entry, so that a member with another history does not respond.
+    log_index chosen = 0; ///< The sender's commit index.
+    ballot
+        commit_ballot{}; ///< Of that entry, so that a member with another history does not respond.
 
     static void fields(auto& io, auto& r) { io(r.round, r.chosen, r.commit_ballot); }
 };

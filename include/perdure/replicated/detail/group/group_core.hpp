@@ -389,8 +389,6 @@ public:
         if (ec)
             fail({ec, "the log of this member"});
     }
-    /// The disk of a shared log may fill up while this member takes no steps.
-    void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
     /// The snapshots and the log have at least so many bytes of their volume. The records that wait
     /// for the disk must fit before any trim, and may be written twice, so they get a small part.
     void on_volume(std::uint64_t bytes) noexcept
@@ -567,7 +565,24 @@ public:
     working_voters const& voters() const noexcept { return voters_; }
     settings_negotiation const& settings() const noexcept { return settings_; }
 
-    replicated_status status(time_point now) const
+    /// @param disk_is_full  The disk of a shared log may fill up while this member takes no steps.
+    replicated_status status(time_point now, bool disk_is_full) const
+    {
+        auto s = brief_status(now);
+        s.no_space = disk_is_full;
+        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
+            s.age = now - as_of;
+        auto voters = voters_;
+        voters.set_full(disk_is_full);
+        for (auto& m : s.members) {
+            m.older = m.id != options_.self && (settings_.is_older(m.id) || refuses(m.id));
+            m.caught_up = s.leader != 0 && !voters.fault_of(m.id, now);
+            m.can_stop = s.leader != 0 && voters.are_quorum(replica_.members(), m.id, now);
+        }
+        return s;
+    }
+    /// The part of status() from which problems follow.
+    replicated_status brief_status(time_point now) const
     {
         bool const has_failed = life_.failure() && !life_.is(phase::closed);
         auto const why = life_.failure() == errc::wrong_type ? explanation_of(life_.failure()) : "";
@@ -576,19 +591,14 @@ public:
                       has_failed     ? "stopped: " + (why.empty() ? life_.failure().message() : why)
                       : takes_part() ? beginning_.why_it_waits()
                                      : "not open");
-        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
-            s.age = now - as_of;
         auto const& measured =
             is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
         for (auto& m : s.members) {
             if (auto const at = results_.differs(m.id); at != 0)
                 m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
-            m.older = m.id != options_.self && (settings_.is_older(m.id) || refuses(m.id));
             m.round_trip = measured.round_trip(m.id);
             m.late = measured.is_late(m.id, options_.consensus.election_timeout);
-            m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
-            m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
         return s;
     }

@@ -222,11 +222,13 @@ private:
             return false;
         auto const now = parts_.now();
         if (core_.takes_part()) {
-            core_.refresh(now);
             if (core_.owes_wall_time(now))
                 core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
-            watch_transfers(now);
-            admin_->step(now);
+            if (exchange_->is_busy() || admin_->is_busy()) {
+                core_.refresh(now);
+                watch_transfers(now);
+                admin_->step(now);
+            }
             recall_commit();
             if (core_.consensus().is_heartbeat_due(now))
                 report_progress(now);
@@ -280,7 +282,7 @@ private:
     }
 
     /// Setting a timer costs a system call. Callers that were just answered often give their next
-    /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
+    /// commands at once, which makes the deadline obsolete. So it is set after their handlers.
     void schedule_step(bool has_answered)
     {
         auto const deadline = (std::min)(
@@ -289,9 +291,14 @@ private:
         health_.expect_step(deadline);
         if (steps_by(deadline))
             return;
-        if (has_answered || this->is_posted())
-            return run_later();
-        step_at(deadline);
+        if (this->is_posted())
+            return;
+        if (!has_answered)
+            return step_at(deadline);
+        run_on(this->executor_, this->on_loop([this] {
+            if (core_.takes_part())
+                schedule_step(false);
+        }));
     }
     bool steps_by(time_point deadline) const
     {

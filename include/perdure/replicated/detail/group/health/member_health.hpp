@@ -31,17 +31,27 @@ public:
     explicit member_health(member_parts<World>& parts) : parts_(parts) {}
 
     /// See command_log::health.
-    health_findings findings() { return examine().second; }
+    health_findings findings()
+    {
+        auto const now = parts_.now();
+        core_.refresh(now);
+        return examine(core_.brief_status(now), now);
+    }
 
     replicated_status status()
     {
-        auto [s, found] = examine();
+        auto const now = parts_.now();
+        core_.refresh(now);
+        auto s = core_.status(now, parts_.disk_is_full());
+        auto found = examine(s, now);
+        if (auto const* const paused = find_problem(found.problems, problem_kind::process_paused);
+            paused && s.leader == 0)
+            s.why_no_leader = "this process " + paused->text;
         if (parts_.owner) {
             s.applied = parts_.owner->visible_position();
             if (parts_.owner->saving().lags)
-                s.age = parts_.state_as_of == (time_point::min)()
-                            ? std::chrono::nanoseconds(-1)
-                            : parts_.now() - parts_.state_as_of;
+                s.age = parts_.state_as_of == (time_point::min)() ? std::chrono::nanoseconds(-1)
+                                                                  : now - parts_.state_as_of;
             s.problems = parts_.owner->update_health(std::move(found));
         }
         s.unproved_peers = unproved_peers(s);
@@ -55,18 +65,25 @@ public:
         stepped_at_ = now;
         step_due_ = (time_point::max)();
         auto const leader = core_.consensus().leader(now);
-        if (std::exchange(leader_, leader) == leader && now < next_check_ && !core_.is_quiescent())
+        bool const falls_asleep = !std::exchange(is_asleep_, core_.is_quiescent()) && is_asleep_;
+        owes_check_ =
+            std::exchange(leader_, leader) == leader && now < next_check_ && !falls_asleep;
+        if (owes_check_)
             return;
         next_check_ = now + parts_.options.consensus.election_timeout;
-        status();
+        if (parts_.owner)
+            parts_.owner->update_health(examine(core_.brief_status(now), now));
     }
     /// A much later step shows that this process was paused.
     void expect_step(time_point due) { step_due_ = (std::max)(due, stepped_at_); }
     /// A client has reported that its commands time out.
     void on_client_timeout(time_point at) { client_timed_out_at_ = at; }
-    /// The time of the next step that an idle member needs, because certificates expire unasked.
+    /// The time of the next step that an idle member needs: to report what its last step has
+    /// changed, or because certificates expire unasked.
     time_point deadline() const
     {
+        if (owes_check_ && is_asleep_)
+            return next_check_;
         return protects(parts_.options.network.security) &&
                        (parts_.options.storage.on_health || prints_problems(parts_.world))
                    ? next_check_ + std::chrono::minutes(1)
@@ -87,15 +104,10 @@ private:
             pause_ = {std::exchange(step_due_, (time_point::max)()), now};
     }
 
-    std::pair<replicated_status, health_findings> examine()
+    health_findings examine(replicated_status const& s, time_point now)
     {
-        auto const now = parts_.now();
         auto const trouble = parts_.log ? parts_.log->trouble() : std::nullopt;
         notice_pause(now);
-        core_.refresh(now);
-        core_.on_disk_space(parts_.disk_is_full());
-        auto s = core_.status(now);
-        s.no_space = parts_.disk_is_full();
         health_findings found{.leader = s.leader};
         if (trouble)
             found.problems.push_back(disk_problem(*trouble));
@@ -108,10 +120,7 @@ private:
         certificates_.report(found.problems);
         if (core_.takes_part())
             examine_group(s, now, found.problems);
-        if (auto const* const paused = find_problem(found.problems, problem_kind::process_paused);
-            paused && s.leader == 0)
-            s.why_no_leader = "this process " + paused->text;
-        return {std::move(s), std::move(found)};
+        return found;
     }
 
     void examine_group(replicated_status const& s, time_point now,
@@ -265,7 +274,9 @@ private:
 
     member_parts<World>& parts_;
     group_core& core_ = parts_.core;
-    member_id leader_ = 0; ///< At the last step.
+    member_id leader_ = 0;    ///< At the last step.
+    bool is_asleep_ = false;  ///< After that step.
+    bool owes_check_ = false; ///< That step has not looked for problems.
     time_point next_check_ = (time_point::min)();
     time_point stepped_at_{};
     time_point step_due_ = (time_point::max)();

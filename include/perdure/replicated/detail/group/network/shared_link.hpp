@@ -674,10 +674,10 @@ private:
     std::map<std::string, group_ptr> groups_;    ///< The open groups.
     id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
     std::uint32_t last_number_ = 0;
-    std::vector<group_ptr> receivers_; ///< The groups that received messages in this batch.
-    std::vector<group_ptr> left_;      ///< The groups that left since the last sync().
-    std::vector<group_ptr> read_rounds_; ///< The groups that have new reads.
-    std::vector<group_ptr> read_checks_; ///< The groups that had reads since the last heartbeat.
+    std::vector<group_ptr> receivers_;      ///< The groups that received messages in this batch.
+    std::vector<group_ptr> left_;           ///< The groups that left since the last sync().
+    std::vector<group_ptr> read_rounds_;    ///< The groups that have new reads.
+    std::vector<group_ptr> read_checks_;    ///< The groups that had reads since the last heartbeat.
     std::vector<std::byte> read_responses_; ///< Empty between messages.
     group_ptr last_; ///< The last group, which waits for the connections to close.
     id_map<member_id, peer> peers_;

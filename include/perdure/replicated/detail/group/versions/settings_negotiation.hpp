@@ -89,7 +89,10 @@ public:
     }
     void on_announcement(member_id from, announcement a, time_point now)
     {
-        peers_[from] = {std::move(a), true};
+        auto common = own_.versions;
+        if (a.reads != own_.versions)
+            restrict_to(common, a.reads);
+        peers_[from] = {std::move(a), true, common != own_.versions};
         announced_at_ = now;
         update();
     }
@@ -155,12 +158,8 @@ public:
     /// Whether a connected member does not read all that this program could write.
     bool is_older(member_id who) const
     {
-        auto const* const a = connected(who);
-        if (!a || a->reads == own_.versions)
-            return false;
-        auto common = own_.versions;
-        restrict_to(common, a->reads);
-        return common != own_.versions;
+        auto const p = peers_.find(who);
+        return p != peers_.end() && p->second.is_connected && p->second.is_older;
     }
 
     /// Whether a member's results may differ from these although both programs are right, because
@@ -179,6 +178,7 @@ private:
     struct peer {
         announcement last;
         bool is_connected = false;
+        bool is_older = false;
     };
     /// The announcements of the connected members and of this one, combined.
     struct poll {
