@@ -89,6 +89,13 @@ TEST_CASE("group core: the commit index waits for the next command, unless someb
         step();
         CHECK(informed() == 2);
     }
+    SECTION("a follower's read has a shared round")
+    {
+        CHECK(leader.core.hurry_followers());
+        step();
+        CHECK(informed() == 2);
+        CHECK(!leader.core.hurry_followers());
+    }
     SECTION("the members change")
     {
         leader.core.change({.who = 4, .address = "four:1"}, g.now);
@@ -204,6 +211,12 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
         else
             spare.core.read(g.now);
         g.step_and_deliver(spare);
+        g.run(1ms);
+        CHECK(unsent(spare) == 0);
+    }
+    SECTION("its read has a shared round")
+    {
+        CHECK(leader.core.hurry_followers());
         g.run(1ms);
         CHECK(unsent(spare) == 0);
     }
@@ -775,6 +788,7 @@ TEST_CASE("group core: a shared round counts only a voter's response to it", "[r
               r.promised = r.promised.next(3);
               ++r.length;
           }) == 0);
+    CHECK(with([](auto& r) { r.commit_ballot = r.commit_ballot.next(3); }) == 0);
     CHECK(confirmed_by(right) == second);
 
     auto other_history = request;
@@ -838,17 +852,17 @@ TEST_CASE("group core: the bytes of a batch of reads", "[replicated][core]")
     CHECK(batch == detail::encode_fields(1U, std::uint16_t{28}, std::uint64_t{2}, std::uint64_t{3},
                                          std::uint64_t{4}, 5U));
     batch.clear();
-    detail::read_batch::append(batch, 1, read_response{9, 2, 3, {4, 5}, 6, 7, true, false});
-    CHECK(batch == detail::encode_fields(1U, std::uint16_t{46}, std::uint64_t{2}, std::uint64_t{3},
+    detail::read_batch::append(batch, 1, read_response{9, 2, 3, {4, 5}, 6, 7, {8, 9}, true, false});
+    CHECK(batch == detail::encode_fields(1U, std::uint16_t{58}, std::uint64_t{2}, std::uint64_t{3},
                                          std::uint64_t{4}, 5U, std::uint64_t{6}, std::uint64_t{7},
-                                         true, false));
+                                         std::uint64_t{8}, 9U, true, false));
 
     detail::read_batch::append(batch, 8, read_response{});
     for (std::size_t size = 0; size <= batch.size(); ++size) {
         std::size_t whole = 0;
         detail::read_batch::for_each<read_response>(std::span(batch).first(size),
                                                     [&](auto, auto const&) { ++whole; });
-        CHECK(whole == size / 52);
+        CHECK(whole == size / 64);
     }
 }
 

@@ -81,6 +81,12 @@ public:
             o.storage.snapshot_every_bytes = 2000;
             o.consensus.bytes_kept = 500;
         }
+        o.storage.on_health = [this, id, s](health_event const& e) {
+            if (e.kind == health_event_kind::problem)
+                problems.emplace(id, s, e.problem.kind, e.problem.member);
+            else if (e.kind == health_event_kind::problem_ended)
+                problems.erase({id, s, e.problem.kind, e.problem.member});
+        };
         o.network.on_event = [this, id](peer_link_event const& e) {
             if (e.kind == peer_link_event_kind::connected)
                 connections.emplace(id, e.peer, machines.now());
@@ -133,6 +139,8 @@ public:
 
     /// Each counts at both its ends, however many groups hear of it.
     std::set<std::tuple<member_id, member_id, simulation::duration>> connections;
+    /// As the hooks have reported them: the member, its group, the kind and the other member.
+    std::set<std::tuple<member_id, std::size_t, problem_kind, member_id>> problems;
     std::string complaints;
 
 private:
@@ -322,6 +330,25 @@ TEST_CASE("shared connections: idle groups replace a leader, and bring a member 
     CHECK(c.complaints.empty());
 }
 
+TEST_CASE("shared connections: an idle member's hook gets its problems unasked",
+          "[replicated][sim]")
+{
+    many_groups c(1);
+    auto const leader = c.leader(0), lost = leader % 3 + 1;
+    std::tuple const unreachable{leader, std::size_t{0}, problem_kind::member_unreachable, lost};
+    REQUIRE(c.add(leader, 0) == 1);
+    // The member is awake, has just looked for problems, or has slept for long.
+    c.machines.run_for(GENERATE(0ms, 200ms, 300ms, 400ms, 600ms, 3000ms));
+    REQUIRE(c.problems.empty());
+
+    c.close(lost, 0);
+    c.machines.run_for(1s);
+    CHECK(c.problems.contains(unreachable));
+    c.open(lost, 0);
+    c.machines.run_for(3s);
+    CHECK(c.problems.empty());
+}
+
 TEST_CASE("shared connections: one message to each peer confirms the reads of all groups",
           "[replicated][sim]")
 {
@@ -352,8 +379,8 @@ TEST_CASE("shared connections: one message to each peer confirms the reads of al
     // their own and no heartbeat. A few reads meet a heartbeat of their process, and wake their group.
     auto const of_one = traffic_of(1), of_all = traffic_of(shards);
     auto const each = (of_all - of_one) / rounds / (shards - 1) / 2;
-    CHECK(each > 70); // They have 34 and 52 bytes.
-    CHECK(each < 120);
+    CHECK(each > 80); // They have 34 and 64 bytes.
+    CHECK(each < 132);
 }
 
 TEST_CASE("shared connections: a read sees each acknowledged command, or fails in time",

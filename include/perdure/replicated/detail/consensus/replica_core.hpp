@@ -393,6 +393,7 @@ public:
                              .promised = own.promised,
                              .length = own.length,
                              .chosen = own.chosen,
+                             .commit_ballot = s_.log.proposed(own.chosen),
                              .leads = own.leads,
                              .leased = own.leased};
     }
@@ -408,7 +409,9 @@ public:
     /// If this raises the commit index, a step is due.
     void receive(read_response const& r)
     {
-        if (s_.outbox.silent() || !s_.heartbeats.find(r.id) || !s_.reads.hear(r))
+        if (s_.outbox.silent() || !s_.heartbeats.find(r.id) ||
+            catching_up::contradicts_committed_entry(s_, r.chosen, r.commit_ballot) ||
+            !s_.reads.hear(r))
             return;
         if (r.leads)
             replica_heartbeats::take_commit_index(s_, r.id, r.disk, r.promised, r.chosen);

@@ -18,8 +18,8 @@ namespace perdure::detail {
 struct read_request {
     std::uint64_t round = 0;
     log_index chosen = 0; ///< The sender's commit index.
-    ballot
-        commit_ballot{}; ///< Of that entry, so that a member with another history does not respond.
+    /// The ballot of that entry, so that members with different histories ignore each other.
+    ballot commit_ballot{};
 
     static void fields(auto& io, auto& r) { io(r.round, r.chosen, r.commit_ballot); }
 };
@@ -32,12 +32,13 @@ struct read_response {
     ballot promised{};
     log_index length = 0;
     log_index chosen = 0;
+    ballot commit_ballot{}; ///< As in the request.
     bool leads = false;
     bool leased = false;
 
     static void fields(auto& io, auto& r)
     {
-        io(r.round, r.disk, r.promised, r.length, r.chosen, r.leads, r.leased);
+        io(r.round, r.disk, r.promised, r.length, r.chosen, r.commit_ballot, r.leads, r.leased);
     }
 };
 
