@@ -201,6 +201,50 @@ public:
     }
     void on_reads_done(std::uint64_t up_to) { requests_.end_reads(up_to); }
 
+    // -- reads on shared connections, which need no steps: see the same names in replica_core
+
+    /// An outvoted member decides in each step whether it serves.
+    bool can_share_reads() const
+    {
+        return takes_part() && settings_.level() >= protocol_level::v0_9 &&
+               !verdict_.is_outvoted() && replica_.can_share_reads();
+    }
+    /// The runner must take a step by the read's deadline.
+    std::uint64_t read_shared(time_point deadline)
+    {
+        auto const ticket = replica_.read_shared();
+        requests_.add_read(ticket, deadline);
+        return ticket;
+    }
+    /// Calls `send(member, request)` for each voter that must respond.
+    void begin_shared_round(time_point now, auto send)
+    {
+        auto const request = can_share_reads() ? replica_.begin_shared_round(now) : std::nullopt;
+        if (!request)
+            return;
+        replica_.confirm_reads(now); // A lone voter, or a leader with a lease, needs no response.
+        for (auto const& m : replica_.members().members)
+            if (replica_.has_unconfirmed_reads() && m.role == member_role::voter &&
+                settings_.is_connected(m.id))
+                send(m.id, *request);
+    }
+    std::optional<read_response> respond(member_id to, read_request const& r, time_point now) const
+    {
+        return listens_to(to) ? replica_.respond(r, now) : std::nullopt;
+    }
+    bool hurry_followers() { return replica_.hurry(); }
+    void receive(read_response const& r)
+    {
+        if (listens_to(r.id))
+            replica_.receive(r);
+    }
+    /// As group_effects::confirmed_reads. Precondition: the effects of all steps are done.
+    std::uint64_t confirm_reads(time_point now)
+    {
+        auto const ticket = can_share_reads() ? replica_.confirm_reads(now) : 0;
+        return requests_.has_reads(ticket) ? ticket : 0;
+    }
+
     /// Why no change is accepted. No error if one is.
     error_code change_refusal() const
     {
@@ -345,8 +389,6 @@ public:
         if (ec)
             fail({ec, "the log of this member"});
     }
-    /// The disk of a shared log may fill up while this member takes no steps.
-    void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
     /// The snapshots and the log have at least so many bytes of their volume. The records that wait
     /// for the disk must fit before any trim, and may be written twice, so they get a small part.
     void on_volume(std::uint64_t bytes) noexcept
@@ -523,7 +565,24 @@ public:
     working_voters const& voters() const noexcept { return voters_; }
     settings_negotiation const& settings() const noexcept { return settings_; }
 
-    replicated_status status(time_point now) const
+    /// @param disk_is_full  The disk of a shared log may fill up while this member takes no steps.
+    replicated_status status(time_point now, bool disk_is_full) const
+    {
+        auto s = brief_status(now);
+        s.no_space = disk_is_full;
+        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
+            s.age = now - as_of;
+        auto voters = voters_;
+        voters.set_full(disk_is_full);
+        for (auto& m : s.members) {
+            m.older = m.id != options_.self && (settings_.is_older(m.id) || refuses(m.id));
+            m.caught_up = s.leader != 0 && !voters.fault_of(m.id, now);
+            m.can_stop = s.leader != 0 && voters.are_quorum(replica_.members(), m.id, now);
+        }
+        return s;
+    }
+    /// The part of status() from which problems follow.
+    replicated_status brief_status(time_point now) const
     {
         bool const has_failed = life_.failure() && !life_.is(phase::closed);
         auto const why = life_.failure() == errc::wrong_type ? explanation_of(life_.failure()) : "";
@@ -532,19 +591,14 @@ public:
                       has_failed     ? "stopped: " + (why.empty() ? life_.failure().message() : why)
                       : takes_part() ? beginning_.why_it_waits()
                                      : "not open");
-        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
-            s.age = now - as_of;
         auto const& measured =
             is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
         for (auto& m : s.members) {
             if (auto const at = results_.differs(m.id); at != 0)
                 m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
-            m.older = m.id != options_.self && (settings_.is_older(m.id) || refuses(m.id));
             m.round_trip = measured.round_trip(m.id);
             m.late = measured.is_late(m.id, options_.consensus.election_timeout);
-            m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
-            m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
         return s;
     }
