@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/command_reader.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/durable.hpp>
@@ -64,6 +65,10 @@ public:
 
     void scan(done_function done) override { script_.step("scan", done); }
     detail::scanned_log scanned() const override { return {}; }
+    void find_gap(position, detail::shared_function<void(bool)> const& done) override
+    {
+        done(false);
+    }
     void replay(position next, bytes const& metadata, done_function done) override
     {
         script_.metadata = metadata;
@@ -87,7 +92,10 @@ private:
 
 class fake_log final : public detail::command_log {
 public:
-    explicit fake_log(log_script& script) : script_(script) {}
+    fake_log(detail::any_world const& world, log_script& script)
+        : script_(script), unused_(world, {.directory = "unused"})
+    {
+    }
 
     std::unique_ptr<detail::log_opener> open(detail::log_opener::context c) override
     {
@@ -98,7 +106,7 @@ public:
     {
         return {.sessions = own, .returns_records = true};
     }
-    void propose(std::span<std::byte const> record, error_code& ec) override
+    void propose(std::span<std::byte const> record, detail::proposal, error_code& ec) override
     {
         ec = script_.refusal;
         if (!ec)
@@ -114,14 +122,19 @@ public:
     {
         return nullptr; // The state does not declare snapshots_by_replay.
     }
+    void share_volume(detail::snapshot_sizes const&) override {}
+    void trim_to(std::span<position const>, done_function const&) override {}
+    void prepare_close() override {}
     void close(done_function done) override { script_.step("close", done); }
     void stop() override { script_.note("stop"); }
-    detail::log_status status() const override { return {}; }
-    std::uint64_t written_bytes() const override { return 0; }
+    detail::durable_log& records() noexcept override { return unused_; }
     detail::health_findings health() override { return {}; }
+    detail::member_log* member() noexcept override { return nullptr; }
+    detail::disk_log<detail::any_world>* disk() noexcept override { return nullptr; }
 
 private:
     log_script& script_;
+    detail::durable_wal<detail::any_world> unused_; ///< It is never opened.
 };
 
 struct state_on_fake_log {
@@ -145,8 +158,9 @@ struct state_on_fake_log {
                 detail::make_snapshot_engine(world, o.directory + "/snapshots", o.snapshots),
                 codec);
         };
-        state.emplace(detail::durable_access::around<state_type>(detail::make_state_engine(
-            world, options, codec, std::make_shared<fake_log>(log), snapshots, trials, nullptr)));
+        state.emplace(detail::durable_access::around<state_type>(
+            detail::make_state_engine(world, options, codec, std::make_shared<fake_log>(world, log),
+                                      snapshots, trials, nullptr)));
         state->async_open([this](error_code ec, durable_report const&) { opened = ec; });
         pass();
     }

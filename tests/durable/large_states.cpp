@@ -87,8 +87,6 @@ TEST_CASE("large states: the interval grows only at its default, and while the d
     CHECK(interval(usual) == 1000);
     CHECK(interval(usual, 1500) == 65);
     CHECK(interval(usual, 3000) == 256); // The log itself uses the room up.
-    usual.keep_interval();
-    CHECK(interval(usual) == 64);
     CHECK(interval(snapshot_schedule({.snapshot_every_bytes = 10 * mebibyte})) == 10);
 }
 

@@ -234,8 +234,8 @@ template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
                        &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
 using lr = detail::log_retention;
-template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::readable_,
-                       &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
+template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::overdue_until_,
+                       &lr::readable_, &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::next_source_,
                        &cu::supplied_ticks_, &cu::streamer_, &cu::streamed_ticks_,

@@ -27,6 +27,7 @@ perdure_test(group/database.cpp PARTS replicated standby simulation LABELS asio 
 perdure_test(group/release_checks.cpp PARTS replicated LABELS core)
 perdure_test(group/group_core.cpp PARTS replicated LABELS core)
 perdure_test(group/group_core_entries.cpp PARTS replicated LABELS core)
+perdure_test(group/volume.cpp PARTS replicated LABELS core)
 perdure_test(group/result_comparison.cpp PARTS replicated LABELS core)
 perdure_test(group/group_format.cpp PARTS replicated LABELS core format)
 perdure_test(group/snapshot_exchange.cpp PARTS replicated simulation LABELS sim)
@@ -44,7 +45,7 @@ perdure_test(group/rehearse.cpp PARTS replicated durable LABELS asio threads lar
 perdure_test(group/upgrade.cpp PARTS replicated simulation LABELS sim long ALONE)
 perdure_test(group/several_states.cpp PARTS replicated standby workflow simulation LABELS sim large)
 perdure_test(group/shapes.cpp PARTS replicated simulation LABELS sim large)
-perdure_test(group/shared_log.cpp PARTS replicated simulation LABELS sim format large)
+perdure_test(group/shared_log.cpp PARTS replicated simulation wal_aes_gcm LABELS sim format large)
 
 perdure_test(clients/client.cpp PARTS replicated simulation LABELS sim large)
 

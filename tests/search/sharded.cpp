@@ -18,6 +18,7 @@
 #include <ostream>
 #include <set>
 #include <string>
+#include <system_error>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -76,7 +77,8 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
     r.draw("moves_max", o.moves_max, {1, 8});
     r.draw("storage.snapshot_every_bytes", o.storage.snapshot_every_bytes, {500}, 2);
-    if (r.has("memory", 0.5))
+    r.draw("storage.log.segment_bytes", o.storage.log.segment_bytes, {8192}, 2); // The log moves.
+    if (r.has("memory"))
         o.memory = std::make_shared<perdure::memory_budget>(32768);
 }
 
@@ -97,6 +99,7 @@ public:
     {
         draw(r, options_);
         has_zones_ = r.has("zones");
+        has_shortages_ = r.drew("fill_disk") || r.drew("no_descriptors");
         options_.storage.wall_clock = [this] { return cluster_.unix_time(); };
         for (member_id id = 0; id <= nodes_max; ++id)
             nodes_.push_back({id, cluster_[text("node", id)]});
@@ -129,6 +132,7 @@ public:
                        [this](random_stream& random) { lose_disk(nodes_[some_id(random)]); });
         cluster_.process_faults(hosts_);
         cluster_.network_faults(hosts_);
+        cluster_.shortages(hosts_);
         cluster_.play(40, 20s, [this] { check_copies(); });
         has_callers_ = false;
 
@@ -158,6 +162,11 @@ private:
     {
         return static_cast<member_id>(1 + random.below(nodes_max));
     }
+    bool is_shortage(error_code ec) const
+    {
+        return has_shortages_ && (ec == errc::no_space || ec == std::errc::no_space_on_device ||
+                                  ec == std::errc::too_many_files_open);
+    }
     static bool is_open(node const& n) { return n.host.is_up() && n.object != nullptr; }
 
     std::shared_ptr<void> start(node& n)
@@ -172,7 +181,9 @@ private:
             o.memory = std::make_shared<perdure::memory_budget>(32768);
         n.object = nullptr;
         auto made = std::make_shared<store>(n.host.world(), std::move(o));
-        made->async_open(n.host.handler("opening", [&n, object = made.get()](error_code ec) {
+        made->async_open(n.host.handler("opening", [this, &n, object = made.get()](error_code ec) {
+            if (is_shortage(ec))
+                return cluster_.simulator().after(1s, [&n] { n.host.restart(); });
             require(!ec, "an intact node does not open: ", ec.what());
             n.object = object;
         }));
@@ -254,7 +265,7 @@ private:
         n.host.post([this, &n] {
             if (auto* const object = std::exchange(n.object, nullptr))
                 object->async_close(n.host.handler("closing", [this, &n](error_code ec) {
-                    require(!ec, "a close fails: ", ec);
+                    require(!ec || is_shortage(ec), "a close fails: ", ec);
                     cluster_.simulator().after(1s, [&n] { n.host.restart(); });
                 }));
         });
@@ -360,6 +371,7 @@ private:
     std::map<std::uint64_t, std::uint64_t> results_; ///< By the idempotency key.
     std::uint64_t last_value_ = 0, identity_ = 0;
     bool has_zones_ = false, has_callers_ = true, has_settled_ = false, has_lost_disk_ = false;
+    bool has_shortages_ = false;
     cluster cluster_;
 };
 

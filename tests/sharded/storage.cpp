@@ -6,18 +6,104 @@
 #include "booking.hpp"
 #include "fleet.hpp"
 #include <perdure/bytes/codec.hpp>
+#include <perdure/simulation/disk_files.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 namespace {
 
 using namespace sharded_tests;
+
+struct row {
+    std::uint32_t key = 0;
+    std::string value;
+    void serialize(auto& archive, unsigned) { archive& key& value; }
+};
+
+struct rows {
+    static inline bool refuses_saves = false;
+    std::map<std::uint32_t, std::string> all;
+
+    void apply(row const& r) { all[r.key] = r.value; }
+    long sum() const { return static_cast<long>(all.size()); }
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        if (refuses_saves && Archive::is_saving::value)
+            throw std::runtime_error("not now");
+        archive& all;
+    }
+    static constexpr bool exactly_once = true;
+    static constexpr std::tuple queries{&rows::sum};
+};
+
+/// Nodes whose callers store rows of 25 KB, and repeat the calls that fail.
+class row_fleet : public basic_fleet<rows, row> {
+public:
+    static constexpr std::uint64_t row_bytes = 25'000;
+    std::uint32_t stored = 0;
+    std::uint64_t written = 0, log_peak = 0; ///< Of the first node.
+
+    row_fleet(member_id nodes, std::uint32_t count, std::uint64_t capacity)
+        : basic_fleet(count, 1, {.disk = {.capacity = capacity}})
+    {
+        rows::refuses_saves = false;
+        found(nodes);
+        machines.trace().listen([this](perdure::simulation::trace_record const& t) {
+            written += t.event == perdure::simulation::event::file_written ? t.amount : 0;
+        });
+    }
+    perdure::simulation::disk& disk() { return machines.disk("node1"); }
+
+    /// Begins to store so many more rows, whose keys repeat after `keys`.
+    void begin(std::uint32_t count, std::uint32_t keys)
+    {
+        goal_ += count;
+        keys_ = keys;
+        node_ = &(*this)[1];
+        while (sent_ != std::min(goal_, stored + 16))
+            store(sent_++);
+    }
+    void finish()
+    {
+        await(
+            [this] {
+                std::uint64_t bytes = 0;
+                for (auto const& path : disk().paths())
+                    bytes += path.starts_with("data/shared-log/") ? disk().size(path) : 0;
+                log_peak = std::max(log_peak, bytes);
+                return stored == goal_;
+            },
+            10min);
+    }
+
+private:
+    void store(std::uint32_t n)
+    {
+        row const r{n % keys_, std::string(row_bytes, 'r')};
+        node_->async_execute(r.key, r, [this, n](error_code ec) {
+            if (ec == boost::asio::error::operation_aborted)
+                return;
+            if (ec)
+                return machines.after(100ms, [this, n] { store(n); });
+            ++stored;
+            if (sent_ != goal_)
+                store(sent_++);
+        });
+    }
+
+    perdure::basic_sharded<rows, row, world>* node_ = nullptr;
+    std::uint32_t sent_ = 0, goal_ = 0, keys_ = 1;
+};
 
 } // namespace
 
@@ -146,4 +232,81 @@ TEST_CASE("sharded: a node that opens on a full volume uses the space that retur
     perdure::simulation::disk_files(disk).remove("filler", ec);
     f.machines.run_for(10s);
     CHECK(refusals() == 0);
+}
+
+TEST_CASE("sharded: the writes grow with the data, whatever the memory budget")
+{
+    // The volume gives a budget of 4 MiB.
+    row_fleet f(1, 64, 128U << 20);
+    f.begin(1000, 1000);
+    f.finish();
+    CHECK(f.written < 3 * 1000 * row_fleet::row_bytes);
+    CHECK(f.sum(1) == 1000);
+}
+
+TEST_CASE("sharded: the log stays below twice the states plus 256 MiB")
+{
+    row_fleet f(1, 16, std::uint64_t{1} << 40);
+    f.begin(14'000, 400);
+    f.finish();
+    CHECK(f.log_peak < 2 * 400 * row_fleet::row_bytes + (256U << 20));
+    CHECK(f.written < 14'000 * row_fleet::row_bytes * 3 / 2);
+}
+
+TEST_CASE("sharded: a node runs on three times its states plus 16 MiB")
+{
+    auto const shards = GENERATE(1U, 16U);
+    auto const nodes = GENERATE(1U, 3U);
+    CAPTURE(shards, nodes);
+    row_fleet f(nodes, shards, 3 * 400 * row_fleet::row_bytes + (16U << 20));
+    f.begin(1600, 400);
+    f.finish();
+    f.machines.restart("node1");
+    f.settle();
+    CHECK(f.sum(1) == 400);
+}
+
+TEST_CASE("sharded: a full log frees itself once snapshots work again")
+{
+    constexpr std::uint64_t capacity = 24U << 20;
+    row_fleet f(1, 8, capacity);
+    rows::refuses_saves = true;
+    f.begin(1600, 40);
+    f.await([&] { return !f.problem(1, problem_kind::disk_full).empty(); }, 10min);
+    f.machines.run_for(1min);
+    REQUIRE(f.disk().taken() > capacity / 2);
+    REQUIRE(f.stored < 1000);
+
+    rows::refuses_saves = false;
+    f.finish();
+    f.machines.run_for(10s);
+    CHECK(f.problem(1, problem_kind::disk_full).empty());
+    CHECK(f.disk().taken() < capacity / 2);
+    f.machines.restart("node1");
+    CHECK(f.sum(1) == 40);
+}
+
+TEST_CASE("sharded: a node saves only a few shards at a time, even when it closes")
+{
+    fleet f(64);
+    bool const closes = GENERATE(false, true);
+    f.options.storage.snapshot_every_bytes = closes ? 1'000'000 : 1000;
+    f.found(1);
+    auto& disk = f.machines.disk("node1");
+    auto const count = [&disk](char const* name) {
+        return std::ranges::count_if(disk.paths(), [name](std::string const& path) {
+            return path.contains("shard-") && path.contains("/snapshots/") && path.contains(name);
+        });
+    };
+    std::ptrdiff_t most = 0;
+    disk.watch([&](auto const&, auto) { most = std::max(most, count("/.tmp-")); });
+    for (std::uint32_t n = 0; n != 64; ++n)
+        f[1].async_execute(perdure::shard_key::of_shard(n), std::string(2000, 'c'), 1,
+                           [](error_code ec, long) { CHECK(!ec); });
+    f.machines.run_for(3s);
+    if (closes)
+        CHECK(!f.error_of(f[1].async_close()));
+    disk.watch(nullptr);
+    CHECK(count(".snap") == 64);
+    CHECK(most == 4);
 }

@@ -91,7 +91,8 @@ private:
             records.verify_everything = true;
         }
         auto const make_records = [world](perdure::wal_options o) {
-            return std::unique_ptr<detail::durable_log>(new Log(world, std::move(o)));
+            return std::unique_ptr<detail::durable_wal<detail::any_world>>(
+                new Log(world, std::move(o)));
         };
         auto const log = std::make_shared<detail::disk_log<detail::any_world>>(
             world, detail::disk_parts{make_records, std::move(records), options.lost_ranges});

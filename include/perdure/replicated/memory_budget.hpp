@@ -20,9 +20,9 @@ class memory_share;
  *      auto const budget = std::make_shared<perdure::memory_budget>(256 << 20);
  *      perdure::replicated<shard, change> first(io, {.directory = "0", .self = 1, .members = all, .memory = budget});
  *
- *  The logs in memory get three quarters. Beyond that, the groups with the longest logs take
- *  snapshots, and drop the entries that no connected member needs. The logs exceed their part
- *  while these snapshots are written, and if they fail.
+ *  The logs in memory get three quarters. Beyond that, the groups with the longest logs drop the
+ *  entries that are on their disks, and read them again for members that lag. The logs exceed their
+ *  part by the last batch of each group, and by entries that arrive while a snapshot is written.
  *
  *  Commands that wait for their commit get the last quarter, and each counts 512 bytes more than
  *  its size. Beyond that, groups that have such commands refuse more with errc::overloaded. The

@@ -26,8 +26,10 @@ namespace perdure {
  *  itself, so the other members of its group may have their own logs.
  *
  *  Groups open and close independently, and the log is open while any of them is. It keeps the
- *  records of closed groups until you call forget(). It moves the records of slow groups forward,
- *  so its size stays near twice the needed records plus four segments.
+ *  records of closed groups until you call forget(). It asks the members that hold most of it for
+ *  snapshots, and moves the records of the others forward. So it stays below twice the encoded states
+ *  plus 256 MiB, and twice the records of closed groups. At most two large and four small states are
+ *  saved at a time.
  *
  *  The groups must have names and run on one executor. The log uses the World of the first group that opens, and each member's metrics count the writes of all. Format: docs/formats/shared_log.md.
  *
@@ -87,6 +89,8 @@ private:
     {
         return log.state_.options.packing.encryption;
     }
+
+    friend detail::shared_log_state& state_of(shared_log& log) noexcept { return log.state_; }
 
     detail::shared_log_state state_;
 };

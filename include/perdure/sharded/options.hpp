@@ -59,8 +59,8 @@ struct sharded_options {
     /// As replicated_options::storage, for each shard. `log` is the log that they share, and
     /// `on_health` gets the changes of the node's problems.
     durable_options storage{};
-    /// The limit for the commands of all shards in memory. The log takes two to ten times that on
-    /// disk. Empty: 256 MiB, but at most a 32nd of the space that the log has.
+    /// The limit for the commands of all shards in memory. Older commands come from the disk.
+    /// Empty: 256 MiB, but at most a 32nd of the space that the log has.
     std::shared_ptr<memory_budget> memory{};
     /// The sharded_status::identity of an existing cluster. With an empty directory, this node then
     /// never founds or joins another. One or two first nodes need it before they are outnumbered.

@@ -475,26 +475,27 @@ TEST_CASE("group core: a leader limits its pending entries and its queue", "[rep
     CHECK(log.at(13).from().number == 13);
 }
 
-TEST_CASE("group core: a budget's request lasts until a snapshot has met it", "[replicated][core]")
+TEST_CASE("group core: a budget's request lasts until the disk has the entries",
+          "[replicated][core]")
 {
     group g;
     auto& m = g.leader();
+    m.core.older().enable();
+    REQUIRE(!g.propose(m));
+    g.run(election_timeout);
+    auto const& log = m.core.consensus().log();
+    CHECK(log.base() == 0);
+
     REQUIRE(!g.propose(m));
     g.run(1ms);
-    m.core.reclaim_log(g.now);
-    CHECK(!m.core.wants_snapshot()); // It would not have the command.
-    g.run(10ms);
-    REQUIRE(m.core.wants_snapshot());
-    m.core.begin_saving();
-    m.core.on_not_saved();
-    g.run(1s);
-    CHECK(!m.core.wants_snapshot());
-    g.run(10s);
-    REQUIRE(m.core.wants_snapshot());
-    m.core.begin_saving();
-    m.core.on_saved({});
+    m.core.reclaim_log();
+    auto const requested = log.length();
     g.run(election_timeout);
-    CHECK(m.core.consensus().log().memory() == 0);
+    CHECK(log.base() < requested);
+    REQUIRE(!g.propose(m)); // Its record also states that the earlier entries are committed.
+    g.run(election_timeout);
+    CHECK(log.base() == requested);
+    CHECK(log.snapshot() == 0);
 }
 
 TEST_CASE("group core: a failed member ends all requests, and then is silent", "[replicated][core]")

@@ -11,6 +11,7 @@
 #include <perdure/replicated/shared_log.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/wal/aes_gcm.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -65,10 +66,11 @@ void damage(simulation::disk& disk, std::string const& text, std::size_t offset 
     REQUIRE(!last.first.empty());
     disk.flip(last.first, last.second + offset);
 }
-std::shared_ptr<shared_log> small_log(std::string directory = "shared")
+std::shared_ptr<shared_log> small_log(std::string directory = "shared", log_packing packing = {})
 {
-    return std::make_shared<shared_log>(
-        wal_options{.directory = std::move(directory), .segment_bytes = 8192});
+    wal_options o{.directory = std::move(directory), .segment_bytes = 8192};
+    o.packing = std::move(packing);
+    return std::make_shared<shared_log>(std::move(o));
 }
 
 /// The user of one stream. Each record names its stream and its position.
@@ -97,6 +99,7 @@ struct writer final : detail::log_listener {
         CHECK(first == durable + 1);
         durable += count;
     }
+    void postponed() override {}
     bool is_idle() const { return failure || durable + 1 == log->next_position(); }
 
     std::string name;
@@ -113,7 +116,7 @@ struct streams {
     {
         replace_files(disk(), "", files);
         machines.add("a", [this](simulation::world const&) {
-            log = small_log();
+            log = small_log("shared", packing);
             return std::shared_ptr<void>(nullptr, [this](void*) { writers.clear(); });
         });
         machines.run_for(1ms);
@@ -209,6 +212,7 @@ struct streams {
         return sum;
     }
 
+    log_packing packing; ///< From the next restart on.
     std::shared_ptr<shared_log> log;
     std::map<std::string, std::shared_ptr<writer>> writers;
     simulation::cluster machines;
@@ -315,6 +319,71 @@ TEST_CASE("shared log: idle, closed and unopened streams keep their records, but
         s.restart();
         CHECK(s.open("idle").replayed == range(1, 8));
     }
+}
+
+TEST_CASE("shared log: a reader finds the records of its stream in order, while they move",
+          "[replicated][sim]")
+{
+    streams s;
+    if (GENERATE(false, true))
+        s.packing.encryption = std::make_shared<aes_gcm_encryption>(1, aes_gcm_encryption::key{});
+    s.restart();
+    s.open("long");
+    s.open("other");
+    for (int i = 0; i != 100; ++i) { // Several pieces.
+        s["other"].append();
+        s["long"].append(2, 3000);
+        s.flush();
+    }
+    std::vector<position> found;
+    auto const reader = s["long"].log->reader(4);
+    auto const read = [&] {
+        return s.wait([&](auto done) {
+            reader->read(
+                [&](position at, std::span<std::byte const> record) {
+                    CHECK(as_text(record).starts_with(writer::text("long", at)));
+                    found.push_back(at);
+                },
+                done);
+        });
+    };
+    REQUIRE(!read());
+    REQUIRE(found.size() < 100);
+    auto const unread = std::next(files_of(s.disk(), "shared/wal-0").begin(), 50)->first;
+    while (s.disk().exists(unread))
+        s.churn(20);
+    s.write("long");
+    error_code ec;
+    while (!ec)
+        ec = read();
+    CHECK(ec == errc::position_out_of_range);
+    CHECK(found == range(4, 201));
+
+    s.restart(); // The log is too long to stay in memory.
+    CHECK(s.open("other").replayed == range(1, 100));
+    CHECK(s.open("long").replayed == range(1, 201));
+    CHECK(vouches(s["long"]));
+}
+
+TEST_CASE("shared log: a member reads only its own records of a long log", "[replicated][sim]")
+{
+    streams s;
+    s.open("whole");
+    s.open("damaged");
+    for (int i = 0; i != 50; ++i) {
+        s["damaged"].append(1, 1000);
+        s.write("whole");
+    }
+    s.restart();
+    s.open("first");
+    damage(s.disk(), "<damaged 20>");
+    CHECK(s.open("whole").replayed == range(1, 50));
+    CHECK(s.try_open("damaged") == errc::acknowledged_data_lost);
+
+    s.restart(); // The opening now finds the damage, and salvages the records after it.
+    auto const& damaged = s.open("damaged");
+    CHECK(damaged.report.lost == std::vector<position_range>{{20, 20}});
+    CHECK(damaged.replayed.size() == 49);
 }
 
 TEST_CASE("shared log: a move does not read the records that die meanwhile", "[replicated][sim]")
@@ -854,8 +923,11 @@ TEST_CASE("shared log: groups survive power cuts of all their members", "[replic
 TEST_CASE("shared log: open members write again what damage keeps from being moved",
           "[replicated][sim]")
 {
-    three_groups c(
-        [part = GENERATE(0U, 1U)](replicated_options& o) { o.consensus.rewrite_bytes = part; });
+    // Without their entries in memory, they take a snapshot instead.
+    three_groups c([part = GENERATE(0U, 1U), kept = GENERATE(0U, 1U << 20)](replicated_options& o) {
+        o.consensus.rewrite_bytes = part;
+        o.consensus.bytes_kept = kept;
+    });
     REQUIRE(c.add(1, 0, "<needed>") == 1);
     REQUIRE(c.add(1, 1, "<dead>") == 1);
     REQUIRE(c.add(1, 0) == 2);
@@ -877,25 +949,37 @@ TEST_CASE("shared log: open members write again what damage keeps from being mov
     CHECK(c.add(2, 0) == 3);
 }
 
-TEST_CASE("shared log: snapshots limit the entries in memory", "[replicated][sim]")
+TEST_CASE("shared log: entries leave memory without a snapshot, and come from the disk",
+          "[replicated][sim]")
 {
-    auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30); // It only counts.
+    constexpr std::size_t limit = 40'000;
+    auto const budget = std::make_shared<memory_budget>(limit);
     three_groups c([&](replicated_options& o) {
-        o.consensus.bytes_kept = 0;
+        o.storage.snapshot_every_bytes = durable_options().snapshot_every_bytes;
         o.memory = o.self == 1 ? budget : nullptr;
     });
-    // A group's first entries list the classes of the whole program. Idle groups keep them.
-    auto const idle = budget->used();
+    c.machines.crash("3");
+    c.machines.run_for(2s);
     std::size_t peak = 0;
     for (int i = 0; i != 200; ++i, c.machines.run_for(20ms)) {
-        if (i == 100)
+        if (i == 100) {
             c.machines.restart("1");
-        REQUIRE(c.add(2, 1, std::string(200, 'x')) != 0);
+            c.machines.run_for(2s);
+        }
+        REQUIRE(c.add(2, i % 2, std::string(2000, 'x')) != 0);
         peak = (std::max)(peak, budget->used());
     }
-    auto const limit = c.options(1, 1).storage.snapshot_every_bytes;
-    CHECK(peak > idle + limit / 2);
-    CHECK(peak <= idle + limit * 3 / 2);
+    CHECK(peak > limit / 2);
+    CHECK(peak <= limit);
+
+    c.machines.crash("2"); // Only the first member can supply the entries.
+    c.machines.restart("3");
+    c.machines.run_for(5s);
+    for (int g = 0; g != 2; ++g) {
+        CHECK(c.add(3, g) == 101);
+        for (member_id const id : {1U, 3U})
+            CHECK(files_of(c.disk(id), std::to_string(g) + "/snapshots/").empty());
+    }
 }
 
 TEST_CASE("shared log: a member does not vouch for a command that the log has lost",

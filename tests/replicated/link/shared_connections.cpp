@@ -400,10 +400,10 @@ TEST_CASE("memory budget: the logs of idle groups make room for an active one", 
         }
         c.machines.run_for(1s);
     }
-    CHECK(peak > budget * 3 / 4);
+    CHECK(peak > budget / 2);
     CHECK(peak <= budget);
 
-    c.machines.crash("b"); // Its snapshots have the entries that it has dropped.
+    c.machines.crash("b"); // Its disk has the entries that it has dropped.
     c.machines.restart("b");
     c.machines.run_for(2s);
     for (std::size_t s = 0; s != shards; ++s) {

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/detail/volume.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
@@ -85,7 +86,7 @@ public:
     /// Whether two more snapshots fit, even if the state doubles. Only they let a full log shrink.
     bool fits_snapshots(std::uint64_t free) const
     {
-        return free / 4 > state_.source().newest_snapshot().bytes;
+        return volume{free}.fits_snapshots(state_.source().newest_snapshot().bytes);
     }
     /// Whether must_give_up() or crowds_state() may have a new answer. Each batch can afford this.
     bool needs_look(std::uint64_t bytes_max)

@@ -42,7 +42,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
         records.verify_everything = true;
     }
     auto const make_records = [world](wal_options o) {
-        return std::unique_ptr<durable_log>(new durable_wal<World>(world, std::move(o)));
+        return std::make_unique<durable_wal<any_world>>(world, std::move(o));
     };
     auto const log = new_shared<disk_log<World>>(
         world, disk_parts{make_records, std::move(records), options.lost_ranges});

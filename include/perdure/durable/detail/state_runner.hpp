@@ -105,14 +105,14 @@ public:
     }
     state_metrics metrics() const override
     {
-        return {log() ? log()->status() : log_status(), times_.histogram(), parts_.refusals,
-                saver_.schedule().interval(world_.now())};
+        return {log() ? log()->records().status() : log_status(), times_.histogram(),
+                parts_.refusals, saver_.schedule().interval(world_.now())};
     }
     std::optional<std::set<std::uint32_t>> needed_keys() const override
     {
         if (!core_.life().is(phase::open) || !log() || !parts_.snapshots->kept())
             return std::nullopt;
-        auto ids = log()->needed_keys();
+        auto ids = log()->records().needed_keys();
         ids.merge(std::set(parts_.snapshots->keys().ids));
         return ids;
     }
@@ -155,7 +155,7 @@ public:
             return {.end = asio::error::operation_aborted};
         return {core_.may_be_shown() && parts_.state.whole(), state().changed_at,
                 visible_position(),
-                core_.end_of_changes(core_.is_running() && log()->status().has_failed)};
+                core_.end_of_changes(core_.is_running() && log()->records().has_failed())};
     }
 
     // -- the life cycle
@@ -338,7 +338,7 @@ public:
     {
         auto const ec = core_.read_refusal();
         if (ec || core_.read(parts_.member ? parts_.member->begin_read() : 0, is_applying_))
-            return f(ec ? ec : log()->read_refusal());
+            return f(ec ? ec : copier_refusal());
         reads_.push_back(std::move(f));
     }
 
@@ -690,6 +690,7 @@ private:
             detail += ' ' + p->text;
         core_.fail(ec);
         saver_.cancel_replay();
+        saver_.stop_waiting(ec);
         if (!detail.empty())
             tell({durable_event_kind::stopped, applied(), ec, std::move(detail), {}});
         this->call_last([this, ec] { tell_change(ec); });
@@ -707,12 +708,19 @@ private:
     {
         return health_.update(std::move(found));
     }
+    void needs_snapshot() override { saver_.request(); }
     void lacks_space() override { saver_.make_room(); }
     void lacks_space_to_fetch() override { saver_.make_room_to_fetch(); }
     void not_trimmed(error_code ec) override
     {
         saver_.not_trimmed(ec);
         check_health();
+    }
+
+    error_code copier_refusal() const
+    {
+        auto const* const own = disk();
+        return own ? own->read_refusal() : error_code();
     }
 
     // -- effects
@@ -869,7 +877,7 @@ private:
         using kind = state_effect::kind;
         switch (e.what) {
         case kind::read:
-            return call_oldest(reads_, e.ec ? e.ec : log()->read_refusal());
+            return call_oldest(reads_, e.ec ? e.ec : copier_refusal());
         case kind::flushed:
             skipper_.release_answers();
             return call_oldest(flushes_, e.ec);

@@ -75,8 +75,6 @@ public:
     {
         auto const& report = opening.report();
         auto const outcome = report.log.outcome;
-        if (!parts_.rules().reads_from_disk)
-            schedule_.keep_interval();
         note(report.loaded, parts_.state.loaded_complete(), false, {});
         share_volume(report.loaded.size);
         schedule_.opened(world_.now(), opening.history(),
@@ -84,10 +82,7 @@ public:
                          report.log.segments, report.log.bytes);
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
         holds_commands_ = parts_.rules().holds_commands;
-        // A shared log has no segments that would make a snapshot due, so the records count that the
-        // snapshots of closes have left in it.
-        auto const left = parts_.rules().reads_from_disk ? 0 : report.log.recovered.count();
-        schedule_.held(holds_commands_ ? (std::max)(opening.replayed_count(), left) : 0);
+        schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
         if (outcome != recovery_outcome::created)
             stored_versions_ = opening.stored_versions();
         replay_rules_.on_opened(parts_.codec.types, report);
@@ -157,13 +152,21 @@ public:
     void take_if_due()
     {
         measure_log();
-        if (schedule_.asks_for_space())
-            find_space();
+        watch_space();
         if (!schedule_.due(world_.now()))
             return;
         if (!needs_turn())
             return take(true);
         awaits_turn_ = true;
+    }
+
+    /// See member_state::needs_snapshot.
+    void request() noexcept { is_requested_ = parts_.options.snapshot_every_bytes != 0; }
+    /// The snapshot that waits for a place will not begin.
+    void stop_waiting(error_code const& why)
+    {
+        if (std::exchange(awaits_place_, false))
+            callers_.complete_all(why, snapshot_info());
     }
 
     /// Call it after each batch. The log must not outgrow its bound for a replay.
@@ -172,8 +175,7 @@ public:
         if (!replay_)
             return;
         measure_log();
-        if (schedule_.asks_for_space())
-            find_space();
+        watch_space();
         if (schedule_.exceeds_log_bound())
             replay_->stop(
                 {{},
@@ -182,6 +184,7 @@ public:
     /// A close waits for the snapshot in flight, and the live state gives that much sooner.
     void on_closing()
     {
+        stop_waiting(errc::closed);
         replay_rules_.on_closing();
         if (replay_)
             replay_->stop(*replay_rules_.obstacle());
@@ -233,8 +236,10 @@ public:
             });
         if (schedule_.may_free_log(world_.now())) {
             forbid_replay(full_log());
+            if (parts_.member) // Its log asks again if it stays full.
+                return take(true);
             return take(true, [this](error_code ec) {
-                if (!ec && !parts_.member) // A member's log asks again if it stays full.
+                if (!ec)
                     make_room();
             });
         }
@@ -244,7 +249,7 @@ public:
             return;
         auto const kept = parts_.snapshots->kept();
         if (!kept || kept->size() <= parts_.options.snapshots.generations)
-            return parts_.log->make_room(kept);
+            return shrink_log();
         forbid_replay(full_log());
         take(true);
     }
@@ -263,13 +268,19 @@ public:
         auto const backlog_max =
             (std::max)(snapshot_schedule::default_bytes, schedule_.next_bytes());
         bool const is_overloaded = parts_.storage->is_overloaded() || core_.backlog() > backlog_max;
-        return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
+        bool const is_requested = is_requested_ && !retry; // A failed snapshot keeps its backoff.
+        bool const is_due =
+            awaits_turn_ || (retry && world_.now() >= *retry) || (is_requested && needs_turn());
+        return {.is_due = is_due && core_.may_save(),
                 .will_pause = takes(kind::paused) && !replay_rules_.allows_replay(),
                 .will_retry = retry.has_value(),
                 .is_saving = core_.is_saving() && !replay_, // A replay needs no turn.
                 .is_paused = core_.is_paused(),
                 .lags = core_.lags() || is_overloaded,
-                .is_overloaded = is_overloaded};
+                .is_overloaded = is_overloaded,
+                .is_ready = (awaits_place_ || (is_requested && !needs_turn())) && core_.may_save(),
+                .uses_place = core_.is_saving(),
+                .bytes = schedule_.next_bytes()};
     }
     void take(arriving<snapshot_info>& caller, bool may_be_ahead = true)
     {
@@ -287,11 +298,17 @@ public:
             take(true);
     }
 
-    /// Does nothing if the log wants no snapshot now.
+    /// Does nothing if the log wants no snapshot now. A member may have to wait for a place.
     /// @param may_be_ahead  see log_owner::save
     /// @param then          only for a snapshot of the live state
     void take(bool may_be_ahead, shared_function<void(error_code)> then = nullptr)
     {
+        may_be_ahead = may_be_ahead && !(awaits_place_ && awaits_whole_);
+        awaits_place_ = !then && parts_.member && core_.life().is(life_cycle::phase::open) &&
+                        !parts_.member->take_place(schedule_.next_bytes());
+        awaits_whole_ = !may_be_ahead;
+        if (awaits_place_)
+            return;
         auto resume = parts_.log->begin_snapshot();
         if (!resume)
             return callers_.complete_all(errc::overloaded, snapshot_info());
@@ -434,7 +451,7 @@ private:
     {
         return !skips_last_ && core_.is_running() && !core_.halted() && parts_.state.whole() &&
                !takes(kind::checkpoint) && !parts_.options.log.read_only &&
-               !parts_.log->status().has_failed && schedule_.suits_close();
+               !parts_.log->records().has_failed() && schedule_.suits_close();
     }
 
     void save_last(std::vector<std::byte> resume, time_point deadline)
@@ -500,7 +517,7 @@ private:
         // A member keeps all entries after its snapshot's position in memory until that is saved,
         // and then writes them again. So its position is chosen when the replay has caught up.
         if (holds_commands_ && callers_.empty())
-            parts_.log->snapshot_failed();
+            tell_member_of_failure();
         else
             replay_->aim(present_image(std::move(resume)), parts_.state.digest());
         replay_->start(parts_.snapshots->reader(), replay_rules_.base());
@@ -527,7 +544,7 @@ private:
         if (why.doubts_base)
             parts_.snapshots->share_nothing();
         core_.on_save_ended();
-        parts_.log->snapshot_failed();
+        tell_member_of_failure();
         bool const is_urgent = !callers_.empty() || core_.life().is(life_cycle::phase::closing);
         awaits_turn_ = parts_.member && (core_.lags() || (needs_turn() && !is_urgent));
         if (awaits_turn_)
@@ -537,22 +554,40 @@ private:
         runner->run();
     }
 
+    void tell_member_of_failure()
+    {
+        if (parts_.member)
+            parts_.member->snapshot_failed();
+    }
+
     // -- a small volume: see volume_share
 
     bool shares_volume() const
     {
         auto const& o = parts_.options;
-        return parts_.rules().reads_from_disk && !takes(kind::checkpoint) &&
-               o.snapshot_every_bytes != 0 &&
+        return !takes(kind::checkpoint) && o.snapshot_every_bytes != 0 &&
                o.log.segment_bytes == wal_options::segments_that_grow;
     }
     /// The log has heard of a new snapshot with this size.
     void share_volume(std::uint64_t bytes)
     {
         auto const older_bytes = std::exchange(newest_bytes_, bytes);
-        has_tried_to_drop_ = has_dropped_older_ = false;
-        if (shares_volume())
-            parts_.log->share_volume(bytes + older_bytes);
+        has_tried_to_drop_ = has_dropped_older_ = is_requested_ = false;
+        parts_.log->share_volume(sizes_with(older_bytes));
+    }
+    snapshot_sizes sizes_with(std::uint64_t older_bytes) const
+    {
+        return {newest_bytes_, newest_bytes_ + older_bytes,
+                parts_.options.snapshot_every_bytes != 0, shares_volume()};
+    }
+    /// Only a snapshot lets the log shrink, so the log gives way to one that has found no space.
+    /// A kill may have prevented the trim after the last snapshot. It waits until space is short,
+    /// because standbys and backups renew their holds only after the opening.
+    void shrink_log()
+    {
+        parts_.log->records().release_spare();
+        if (auto const kept = parts_.snapshots->kept(); kept && kept->size() > 1)
+            parts_.log->trim_to(*kept, nullptr);
     }
     void snapshot_not_taken(error_code const& ec)
     {
@@ -560,8 +595,8 @@ private:
         if (has_dropped_older_)
             error_ = explained(ec, dropped_text);
         // Room cannot help such a snapshot, so commands may have it.
-        if (ec != boost::system::errc::no_space_on_device && shares_volume())
-            parts_.log->share_volume(std::nullopt);
+        if (ec != boost::system::errc::no_space_on_device)
+            parts_.log->share_volume({});
     }
 
     /// The last resort, when neither the log nor a snapshot has room.
@@ -581,7 +616,7 @@ private:
                 if (!is_done || !kept || !core_.is_running() || newest != base().id)
                     return;
                 has_dropped_older_ = true;
-                parts_.log->share_volume(newest_bytes_);
+                parts_.log->share_volume(sizes_with(0));
                 parts_.log->trim_to(*kept, guarded(runner_, [this, then](error_code) {
                     if (has_dropped_older_)
                         then();
@@ -628,14 +663,12 @@ private:
         schedule_.repeat_at(world_.now() + pause);
     }
 
-    void measure_log()
-    {
-        if (parts_.rules().reads_from_disk) // A shared log counts the bytes of all its groups.
-            schedule_.log_has_written(parts_.log->written_bytes());
-    }
+    void measure_log() { schedule_.log_has_written(parts_.log->records().written_bytes()); }
 
-    void find_space()
+    void watch_space()
     {
+        if (!schedule_.asks_for_space() || parts_.log->records().asks_for_snapshots())
+            return;
         world_.file_job([directory = state_directory(parts_.options.directory)](
                             auto& files, error_code&) { return directory.free_space(files); },
                         guarded(runner_, [this](error_code ec, std::uint64_t bytes) {
@@ -675,11 +708,11 @@ private:
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
-            parts_.log->snapshot_failed();
+            tell_member_of_failure();
         if (!ec)
             share_volume(info.size);
         if (ec == boost::system::errc::no_space_on_device && !core_.life().failure())
-            parts_.log->make_room(parts_.snapshots->kept());
+            shrink_log();
         if (ec && ec != asio::error::operation_aborted &&
             (core_.is_running() || is_taking_overdue_))
             report_failure(ec, info);
@@ -704,6 +737,9 @@ private:
     snapshot_schedule schedule_;
     bool holds_commands_ = false; ///< See log_rules::holds_commands.
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
+    bool awaits_place_ = false;   ///< See save_places.
+    bool awaits_whole_ = false;   ///< That snapshot must not be fuzzy.
+    bool is_requested_ = false;   ///< By the log.
     bool is_taking_overdue_ = false;
     bool has_freed_leftovers_ = false;
     std::uint64_t newest_bytes_ = 0; ///< The size of the newest snapshot's file.

@@ -69,21 +69,6 @@ inline void validate(sharded_options const& o)
     require(o.moves_max != 0, "moves_max", 0, "at least 1");
 }
 
-/** The default memory budget, if the log has so many bytes of space.
- *
- *  A full shared log cannot free itself. Under overload, it takes about ten times the budget: for two
- *  snapshots of each shard, the commands in flight, and as many dead records.
- */
-inline std::size_t budget_for(std::uint64_t space)
-{
-    return static_cast<std::size_t>(std::clamp<std::uint64_t>(space / 32, 64U << 10, 256U << 20));
-}
-/// The default size of its segments, of which it holds four besides.
-inline std::uint64_t segment_bytes_for(std::uint64_t space)
-{
-    return std::clamp<std::uint64_t>(space / 32, 1U << 20, wal_options::segments_that_grow);
-}
-
 /// The options that all groups of a node have in common. Precondition: it is no client.
 inline replicated_options member_options(sharded_options const& o, std::string const& name)
 {

@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/coordination/coordination_engine.hpp>
+#include <perdure/replicated/detail/group/log/memory_share.hpp>
 #include <perdure/replicated/detail/group/replicated_engine.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/shared_connections.hpp>
@@ -109,6 +110,16 @@ public:
         make_log();
         for (auto const n : found)
             all_[n];
+    }
+    /// The default memory budget. It follows the log's measurements of the volume.
+    std::shared_ptr<memory_budget> budget_by_volume()
+    {
+        auto budget =
+            std::make_shared<memory_budget>(static_cast<std::size_t>(volume().memory_max()));
+        state_of(*log_).on_volume = [budget](volume const& v) {
+            memory_share::set_limit(*budget, static_cast<std::size_t>(v.memory_max()));
+        };
+        return budget;
     }
     void observe(std::weak_ptr<copy_observer> observer)
     {

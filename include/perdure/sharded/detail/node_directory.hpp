@@ -41,7 +41,6 @@ struct node_directory {
         std::shared_ptr<any_files::file> lock{};
         std::vector<group_number> copies{};
         std::optional<shard_map> map{};
-        std::uint64_t space = 0; ///< See space_for_log.
         bool is_restoring = false, is_restored = false;
     };
 
@@ -74,19 +73,7 @@ struct node_directory {
                 remove_tree(files, path + '/' + e.name, ignored);
             else if (e.name == log_name && found.copies.empty())
                 remove(files, path, e.name, 0, ignored);
-        found.space = space_for_log(files, path);
         return found;
-    }
-
-    /// The free bytes, and those that the shared log has already.
-    static std::uint64_t space_for_log(any_files& files, std::string const& path)
-    {
-        // An unlimited volume reports the largest number.
-        auto space = (std::min)(files.free_space(path), std::uint64_t{1} << 62);
-        error_code missing;
-        for (auto const& e : files.list(path + '/' + log_name, missing))
-            space += e.size;
-        return space;
     }
 
     static std::vector<std::byte> encode_map_file(member_id self, std::span<std::byte const> map)

@@ -12,7 +12,6 @@
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/any_coordination.hpp>
-#include <perdure/replicated/detail/group/log/memory_share.hpp>
 #include <perdure/replicated/memory_budget.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/copy_rules.hpp>
@@ -179,7 +178,6 @@ private:
     static constexpr std::chrono::milliseconds shortest_step{20}, busy_step{100};
     /// The election of a planner takes less.
     static constexpr std::chrono::seconds map_overdue{15};
-    static constexpr std::chrono::seconds measurement_interval{5};
 
     // -- opening and closing
 
@@ -192,8 +190,9 @@ private:
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;
-            fit_to_volume(found.space);
             copies_->begin(found.copies);
+            if (!options_.memory)
+                options_.memory = copies_->budget_by_volume();
         }
         has_shards_ = std::ranges::any_of(found.copies, [](auto n) { return n != map_group; });
         first_.is_restored = found.is_restored;
@@ -287,7 +286,6 @@ private:
                 copies_->open_map_group(first_);
             copies_->step(map.get(), link_.is_current());
             store_map();
-            follow_volume();
         }
         router_.step(map, copies_->all());
         link_.step(report());
@@ -395,34 +393,6 @@ private:
                 is_storing_ = false;
                 if (!ec)
                     stored_version_ = version;
-            });
-    }
-
-    // -- the volume
-
-    void fit_to_volume(std::uint64_t space)
-    {
-        if (auto& bytes = options_.storage.log.segment_bytes;
-            bytes == wal_options::segments_that_grow)
-            bytes = segment_bytes_for(space);
-        if (options_.memory)
-            return;
-        options_.memory = std::make_shared<memory_budget>(budget_for(space));
-        next_measurement_ = world_.now() + measurement_interval;
-    }
-    /// Other programs may have filled the volume at the opening, or fill it later.
-    void follow_volume()
-    {
-        if (!next_measurement_ || world_.now() < *next_measurement_)
-            return;
-        next_measurement_.reset();
-        this->file_job(
-            [path = options_.directory](any_files& files, error_code&) {
-                return node_directory::space_for_log(files, path);
-            },
-            [this](error_code, std::uint64_t space) {
-                memory_share::set_limit(*options_.memory, budget_for(space));
-                next_measurement_ = world_.now() + measurement_interval;
             });
     }
 
@@ -542,7 +512,6 @@ private:
     bool is_storing_ = false;
     std::uint64_t stored_version_ = 0; ///< Of the map in the directory.
     time_point next_store_{};
-    std::optional<time_point> next_measurement_; ///< Only for the default budget.
     std::optional<time_point> started_at_;
     time_point stepped_at_{};
     alarm<World> alarm_;

@@ -9,8 +9,8 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/log_owner.hpp>
+#include <perdure/durable/detail/log/snapshot_sizes.hpp>
 #include <perdure/durable/detail/skips/skip_decision.hpp>
-#include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/world/detail/any_world.hpp>
 
@@ -19,7 +19,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <vector>
 
@@ -27,6 +26,7 @@ namespace perdure::detail {
 
 class command_reader;
 class committed_log;
+class durable_log;
 template <class World>
 class disk_log;
 
@@ -37,9 +37,11 @@ struct log_rules {
     bool waits_for_others = false; ///< A commit needs other machines.
     bool returns_records = false;  ///< The state's own commands are decided with their bytes too.
     bool holds_commands = false;   ///< Commands may stay in memory until a snapshot covers them.
-    bool reads_from_disk = true;   ///< Older commands normally leave memory without a snapshot.
     protocol_level level = protocol_level::own; ///< The lowest of all copies.
 };
+
+/// A skip_record has no deadline, and is decided with its bytes and without a caller.
+enum class proposal : std::uint8_t { command, skip };
 
 /// The calls that only the log of a group has.
 class member_log {
@@ -73,6 +75,10 @@ public:
     /// quorum can commit an entry before this member has stored it, but a database must not get
     /// ahead of its own log. When the position grows, the log calls decided(), even without commands.
     virtual position last_local_position() const = 0;
+    /// See durable_log::take_place. Once the state has a place, the log calls log_owner::save.
+    virtual bool take_place(std::uint64_t state_bytes) = 0;
+    /// The snapshot that has begun has failed, or was cancelled.
+    virtual void snapshot_failed() = 0;
     /// The entries for a backup. Null unless the member takes part in its group.
     virtual committed_log* committed() noexcept = 0;
 
@@ -112,54 +118,41 @@ public:
     virtual std::unique_ptr<log_opener> open(log_opener::context) = 0;
     /// @param own  this process's options
     virtual log_rules rules(session_options const& own) const = 0;
-    virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
-    /// Why queries are refused: the state is known to be outdated.
-    virtual error_code read_refusal() const { return {}; }
-
-    /// As propose(), but it has no deadline, and is decided with its bytes and without a caller.
-    virtual void propose_skip(skip_record::bytes const&, error_code& ec) { ec = errc::read_only; }
+    virtual void propose(std::span<std::byte const> record, proposal, error_code& ec) = 0;
 
     /// Starts a snapshot, and returns the log's metadata to store in it. Returns std::nullopt if no
-    /// snapshot may start now. Otherwise snapshot_taken() or snapshot_failed() follows.
+    /// snapshot may start now. Otherwise snapshot_taken() or member_log::snapshot_failed follows.
     virtual std::optional<std::vector<std::byte>> begin_snapshot() = 0;
     /// The snapshot is safe, so the log may trim itself. A fuzzy snapshot is not consistent.
     virtual void snapshot_taken(position, bool is_consistent, kept_snapshots const&) = 0;
-    /// The snapshot has failed, or was cancelled.
-    virtual void snapshot_failed() {}
     /// Reads the committed commands again, for the snapshot that has begun.
     /// @param metadata  from the snapshot that ends before `from`; empty if there is none
     /// @param wake      the log calls it after command_reader::prepare has returned false
     virtual std::unique_ptr<command_reader> read_commands(position from,
                                                           std::vector<std::byte> const& metadata,
                                                           shared_function<void()> wake) = 0;
-    /// A snapshot has found no space. Only a snapshot lets the log shrink, so the log gives way.
-    virtual void make_room(kept_snapshots const&) {}
-    /// Leaves room for the next snapshot: see volume_share. Call it after each new snapshot.
-    /// @param snapshot_bytes  of all that are kept. Nothing: the log may fill the volume.
-    virtual void share_volume(std::optional<std::uint64_t> /*snapshot_bytes*/) {}
+    /// Call it at the opening, and after each attempt at a snapshot.
+    virtual void share_volume(snapshot_sizes const&) = 0;
     /// Gives up the records that only replace a snapshot, even if the state has just one. Calls
-    /// `done` once their space is free, which a log that stays full may never do.
-    virtual void trim_to(std::span<position const> /*kept*/, done_function const& /*done*/) {}
+    /// `done`, unless it is empty, once their space is free. A log that stays full may never do that.
+    virtual void trim_to(std::span<position const> kept, done_function const& done) = 0;
 
     /// Keeps close() from waiting without end. A disk_log stops waiting for disk space. A group_log
     /// refuses changes of members, and gives new commands at most two election timeouts.
-    virtual void prepare_close() {}
+    virtual void prepare_close() = 0;
     /// Also ends an opening that has failed. Precondition: no command is in flight.
     virtual void close(done_function) = 0;
     /// The program has destroyed the state, so the log must not call its owner again.
     virtual void stop() = 0;
 
-    virtual log_status status() const = 0;
-    /// wal_counters::bytes. Each batch asks for it, so it is cheaper than status().
-    virtual std::uint64_t written_bytes() const = 0;
-    /// The keys that encrypt the records on this machine's disk.
-    virtual std::set<std::uint32_t> needed_keys() const { return {}; }
+    /// The records on this machine's disk. Precondition: stop() was not called.
+    virtual durable_log& records() noexcept = 0;
     /// The problems of the log's disk and group.
     virtual health_findings health() = 0;
     /// Null unless this is the log of a group.
-    virtual member_log* member() noexcept { return nullptr; }
+    virtual member_log* member() noexcept = 0;
     /// Null unless this is a disk_log.
-    virtual disk_log<any_world>* disk() noexcept { return nullptr; }
+    virtual disk_log<any_world>* disk() noexcept = 0;
 };
 
 /// Null unless this is the log of a member that takes part in its group.

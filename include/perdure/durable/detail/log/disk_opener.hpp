@@ -26,10 +26,11 @@ namespace perdure::detail {
 
 /// The objects that a disk_log shares with its disk_opener.
 struct disk_parts {
-    shared_function<std::unique_ptr<durable_log>(wal_options)> make_records;
+    shared_function<std::unique_ptr<durable_wal<any_world>>(wal_options)> make_records;
     wal_options options;
     range_source lost_ranges;
-    std::unique_ptr<durable_log> records = make_records(options); ///< Null once the owner is gone.
+    std::unique_ptr<durable_wal<any_world>> records =
+        make_records(options);    ///< Null once the owner is gone.
     std::uint64_t mark = 0;       ///< Of this opening; see manifest.
     position newest_snapshot = 1; ///< The first command that it lacks.
     position opened_at = 1;       ///< The first position that was not in the log at its opening.
@@ -87,8 +88,7 @@ public:
         m.log = records().id();
         if (stored) {
             scanned_end const end{m.log, report_.log.outcome == recovery_outcome::created,
-                                  log_access::engine(*records().wal())->newest_segment(),
-                                  disk_->opened_at - 1};
+                                  records().newest_segment(), disk_->opened_at - 1};
             if (auto const ec = note(judge_manifest(*stored, end, disk_->options.directory)))
                 return ec;
             if (stored->log == m.log)
@@ -110,12 +110,13 @@ public:
     {
         return records().set_witness(witness);
     }
+    void start(done_function done) override { std::exchange(done, nullptr)({}); }
 
 private:
     using bytes = std::span<std::byte const>;
     using fetched_records = std::vector<std::vector<std::byte>>;
 
-    durable_log& records() const noexcept { return *disk_->records; }
+    durable_wal<any_world>& records() const noexcept { return *disk_->records; }
     bool can_fetch() const noexcept { return disk_->lost_ranges != nullptr; }
 
     error_code note(replay_verdict verdict)

@@ -93,10 +93,7 @@ public:
     virtual void scan(done_function) = 0;
     virtual scanned_log scanned() const = 0;
     /// Reads the records from `next` on, and reports whether replay() would miss one.
-    virtual void find_gap(position /*next*/, shared_function<void(bool)> const& done)
-    {
-        done(false);
-    }
+    virtual void find_gap(position next, shared_function<void(bool)> const& done) = 0;
     /// Continues from a state that holds all commands before `next`.
     /// @param log_metadata  from the state's snapshot; see command_log::begin_snapshot
     virtual void replay(position next, std::vector<std::byte> const& log_metadata,
@@ -106,7 +103,7 @@ public:
     virtual void repair(done_function) = 0;
     /// Returns false if the log takes no witness, because it is shared.
     virtual bool set_witness(std::shared_ptr<log_witness> const&) = 0;
-    virtual void start(done_function done) { std::exchange(done, nullptr)({}); }
+    virtual void start(done_function) = 0;
 
 protected:
     explicit log_opener(context c)

@@ -64,6 +64,8 @@ public:
     virtual void install(durable_image&&, position) = 0;
     /// The disk had no room for the snapshot that the member must fetch.
     virtual void lacks_space_to_fetch() = 0;
+    /// The log needs a snapshot to free its space. It is due until an attempt has ended.
+    virtual void needs_snapshot() = 0;
     virtual saving_status saving() const = 0;
     /// The member has left its group for a close. The state may take a last snapshot with this
     /// metadata, of which the log hears nothing, and then calls `done`.

@@ -324,7 +324,7 @@ private:
         bool const names_opening = what == step::mark && !parts_.member;
         auto const writer = names_opening ? mark_writer(parts_.manifest.mark_at(held_)) : self();
         error_code ec;
-        parts_.log->propose_skip(skip_record{what, writer, at}.encode(), ec);
+        parts_.log->propose(skip_record{what, writer, at}.encode(), proposal::skip, ec);
         return ec;
     }
 

@@ -11,6 +11,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -31,7 +32,8 @@ struct readable_entries {
  * Then those that an active member lacks stay, again up to `bytes_waiting_max`.
  * Those that all members have go sooner, so that the log's memory stays in the processor's cache.
  *
- * Under a memory_budget, all entries go that no active member lacks.
+ * At the request of a memory_budget, all entries go that the disk has and no active member lacks.
+ * At its next request, the rest of them go.
  *
  * One call frees a limited number of entries, so that it does not stall the event loop.
  */
@@ -39,12 +41,13 @@ class log_retention {
 public:
     /// Call it before the log continues from a new snapshot.
     void before_snapshot(replicated_log const& log) { previous_snapshot_ = log.snapshot(); }
-    /// Drops the present entries as soon as a snapshot covers them, whatever `bytes_kept` says.
+    /// Drops the present entries as soon as the disk has them, whatever `bytes_kept` says.
     void reclaim(replicated_log const& log)
     {
-        reclaims_until_ = log.length();
-        is_unfinished_ = true;
+        overdue_until_ = std::exchange(reclaims_until_, log.length());
     }
+    /// The entries up to here go even if a reader lacks them.
+    log_index overdue_until() const { return overdue_until_; }
     /// Whether the last compact() kept entries for a member that catches up.
     bool waits_for_member() const { return waits_for_member_; }
 
@@ -63,10 +66,6 @@ public:
         auto const limit = log.base() + entries_per_call;
         log.release(me.options.bytes_kept, (std::min)(last, limit));
         log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), limit);
-        if (log.base() < reclaims_until_) {
-            log.release(0, (std::min)({last, limit, reached_by_all(me, last_heartbeat)}));
-            waits_for_member_ = log.base() < log.snapshot();
-        }
         is_unfinished_ = log.base() == limit;
     }
 
@@ -92,9 +91,14 @@ public:
         auto const limit = log.base() + entries_per_call;
         auto const last = (std::min)({readable_.droppable_until, stored, me.applied.index, limit});
         auto const always_kept = (std::min)(me.options.bytes_kept, bytes_kept_for_nobody);
-        if (last <= log.base() || log.memory() <= always_kept)
+        bool const reclaims = log.base() < reclaims_until_;
+        if (last <= log.base() || (log.memory() <= always_kept && !reclaims))
             return;
         note_ballots(me);
+        if (reclaims) {
+            auto const unneeded = (std::min)(reclaims_until_, reached_by_all(me, last_heartbeat));
+            log.release_stored(0, (std::min)(last, (std::max)(unneeded, overdue_until_)));
+        }
         auto needless = last;
         for (auto const& r : me.heartbeats.reports())
             needless = (std::min)(needless, r.chosen);
@@ -127,7 +131,7 @@ private:
     }
 
     log_index previous_snapshot_ = 0;
-    log_index reclaims_until_ = 0;
+    log_index reclaims_until_ = 0, overdue_until_ = 0;
     readable_entries readable_;
     ballot_runs ballots_;
     bool waits_for_member_ = false;

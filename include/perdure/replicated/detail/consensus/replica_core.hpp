@@ -324,6 +324,7 @@ public:
     // -- memory
 
     void reclaim_log() { s_.retention.reclaim(s_.log); }
+    log_index overdue_until() const { return s_.retention.overdue_until(); }
     /// Frees the memory that waits for new entries. Ticks do that gradually.
     void free_spare_memory()
     {

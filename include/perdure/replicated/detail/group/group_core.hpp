@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/volume.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
@@ -19,7 +20,6 @@
 #include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/replicated/detail/group/health/majority_verdict.hpp>
 #include <perdure/replicated/detail/group/health/result_exchange.hpp>
-#include <perdure/replicated/detail/group/log/log_reclaim.hpp>
 #include <perdure/replicated/detail/group/log/older_entries.hpp>
 #include <perdure/replicated/detail/group/log/replica_writer.hpp>
 #include <perdure/replicated/detail/group/membership/change_request.hpp>
@@ -171,7 +171,7 @@ public:
             return;
         requests_.add_command(ticket, deadline, identity_expires(record));
     }
-    /// See command_log::propose_skip.
+    /// See proposal::skip.
     void propose_skip(bytes record, error_code& ec)
     {
         if (takes_part())
@@ -347,19 +347,16 @@ public:
     }
     /// The disk of a shared log may fill up while this member takes no steps.
     void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
-    /// The snapshots and the log have at least so many bytes of their volume. The records that wait
-    /// for the disk must fit before any trim, and may be written twice, so they get a small part.
-    void on_volume(std::uint64_t bytes) noexcept
-    {
-        backlog_max_ = (std::max)(bytes / 16, std::uint64_t{1} << 20);
-    }
+    void on_volume(volume const& v) noexcept { backlog_max_ = v.backlog_max(); }
     bool has_small_volume() const { return backlog_max_ < options_.consensus.bytes_waiting_max; }
     void on_durable(position last) { writer_.note_durable(last); }
     /// A shared log cannot read this member's older records, and so cannot move them.
-    void on_unreadable()
+    /// @returns whether that takes a snapshot, because their entries have left memory.
+    bool on_unreadable()
     {
         if (takes_part() && beginning_.begun())
             replica_.rewrite_log();
+        return replica_.log().base() > replica_.log().snapshot();
     }
     /// See member_log::last_local_position.
     log_index stored() const
@@ -399,15 +396,9 @@ public:
     /// Until its first step the state lacks the log's entries, so a snapshot gains nothing.
     bool may_save() const noexcept { return takes_part() && has_stepped_; }
     /// See snapshot_points::begin_saving.
-    std::vector<std::byte> begin_saving()
-    {
-        reclaim_.on_saving();
-        return snapshots_.begin_saving();
-    }
+    std::vector<std::byte> begin_saving() { return snapshots_.begin_saving(); }
     /// The memory_budget asks for the log's memory.
-    void reclaim_log(time_point now) { reclaim_.request(now); }
-    /// Whether only a snapshot can free that memory, and none has begun since.
-    bool wants_snapshot() const noexcept { return reclaim_.wants_snapshot() && takes_part(); }
+    void reclaim_log() { replica_.reclaim_log(); }
     /// See pending_requests::command_memory.
     std::size_t waiting_bytes() const { return requests_.command_memory(); }
     /// See snapshot_points::on_saved.
@@ -613,7 +604,6 @@ private:
             writer_.write(todo, disk_.records);
             std::swap(next_.records, disk_.records);
         }
-        reclaim_.step(now);
         tails_.drop_obsolete();
         next_.members_changed = todo.members_changed;
         next_.fetch = todo.fetch;
@@ -677,8 +667,8 @@ private:
 
     bool has_own_work() const
     {
-        return !life_.is(phase::open) || !changes_.empty() || reclaim_.is_pending() ||
-               older_.is_busy() || !settings_.is_ready() || verdict_.is_outvoted() ||
+        return !life_.is(phase::open) || !changes_.empty() || older_.is_busy() ||
+               !settings_.is_ready() || verdict_.is_outvoted() ||
                (settings_.proposal() && replica_.lead().leading());
     }
 
@@ -788,7 +778,6 @@ private:
     replica_writer writer_{replica_};
     older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
     snapshot_points snapshots_{replica_};
-    log_reclaim reclaim_{replica_};
     pending_requests requests_{replica_};
     pending_changes changes_{replica_, options_.self};
     result_exchange results_{options_, replica_};

@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -39,6 +38,7 @@ public:
         return std::make_unique<member_opener<World>>(std::move(c), runner_, std::move(ignored_));
     }
     member_log* member() noexcept override { return this; }
+    disk_log<any_world>* disk() noexcept override { return nullptr; }
     void attach(member_state& state) override { parts_.owner = &state; }
 
     // -- commands and reads
@@ -50,7 +50,6 @@ public:
                 .waits_for_others = true,
                 .returns_records = true,
                 .holds_commands = true,
-                .reads_from_disk = parts_.reads_entries(),
                 .level = core_.settings().level()};
     }
     command_forms const* negotiated_versions() const override
@@ -58,20 +57,16 @@ public:
         return core_.settings().versions();
     }
     void correct_times(command_key& key) override { core_.correct_times(key, parts_.now()); }
-    void propose(std::span<std::byte const> record, error_code& ec) override
+    void propose(std::span<std::byte const> record, proposal what, error_code& ec) override
     {
         auto const inside = runner_->enter();
-        if (core_.is_resuming() || runner_->memory().admits(record.size()))
+        if (what == proposal::skip)
+            core_.propose_skip(record, ec);
+        else if (core_.is_resuming() || runner_->memory().admits(record.size()))
             core_.propose(record, parts_.now(), ec);
         else
             ec = overloaded_by(command_limit::memory_budget);
         runner_->run_later(); // The step also corrects the budget, if the core has refused.
-    }
-    void propose_skip(skip_record::bytes const& record, error_code& ec) override
-    {
-        auto const inside = runner_->enter();
-        core_.propose_skip(record, ec);
-        runner_->run_later();
     }
 
     std::uint32_t self() const override { return parts_.options.self; }
@@ -116,8 +111,10 @@ public:
 
     std::optional<std::vector<std::byte>> begin_snapshot() override
     {
-        bool const may_save = runner_->may_save() && !parts_.replay.awaits_skip();
-        return may_save ? std::optional(core_.begin_saving()) : std::nullopt;
+        if (runner_->may_save() && !parts_.replay.awaits_skip())
+            return core_.begin_saving();
+        parts_.log->leave_place();
+        return std::nullopt;
     }
     void snapshot_taken(position, bool whole, kept_snapshots const& kept) override
     {
@@ -132,16 +129,8 @@ public:
             core_, from, metadata, std::move(wake), [this] { runner_->run_later(); },
             [this] { return runner_->may_save(); });
     }
-    void make_room(kept_snapshots const& kept) override
-    {
-        parts_.log->release_spare();
-        if (kept && kept->size() > 1)
-            runner_->trim_to(*kept, nullptr);
-    }
-    void share_volume(std::optional<std::uint64_t> snapshot_bytes) override
-    {
-        runner_->share_volume(snapshot_bytes);
-    }
+    bool take_place(std::uint64_t state_bytes) override { return runner_->take_place(state_bytes); }
+    void share_volume(snapshot_sizes const& sizes) override { runner_->share_volume(sizes); }
     void trim_to(std::span<position const> kept, done_function const& done) override
     {
         runner_->trim_to(kept, done);
@@ -170,13 +159,7 @@ public:
         core_.refresh(parts_.now());
         return core_.takes_part() ? &feed_ : nullptr;
     }
-    log_status status() const override
-    {
-        auto const& log = *parts_.log;
-        return {log.id(), log.counters(), log.sync_times(), log.is_full()};
-    }
-    std::uint64_t written_bytes() const override { return parts_.log->counters().bytes; }
-    std::set<std::uint32_t> needed_keys() const override { return parts_.log->needed_keys(); }
+    durable_log& records() noexcept override { return *parts_.log; }
     health_findings health() override { return runner_->health().findings(); }
 
 private:

@@ -8,10 +8,12 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/volume.hpp>
 #include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
-#include <perdure/durable/detail/log/record_cursor.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
+#include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/replicated/detail/clients/client_service.hpp>
 #include <perdure/replicated/detail/group/admin/admin_service.hpp>
@@ -89,10 +91,8 @@ public:
     void share_log(log_place const& place)
     {
         auto const make_share = log_share<World>::contents_of(*parts_.options.log).make_share;
-        parts_.log = make_share(parts_.world, parts_.options, place, this->on_loop([this] {
-            core_.on_unreadable();
-            run_later();
-        }));
+        parts_.log = make_share(parts_.world, parts_.options, place,
+                                this->on_loop([this](shared_log_news what) { hear(what); }));
         store_->do_without_lock();
     }
 
@@ -113,12 +113,12 @@ public:
     error_code listen()
     {
         begin_exchanging();
-        if (parts_.reads_entries())
-            core_.older().enable();
+        core_.older().enable();
         core_.on_recovered(parts_.now(), parts_.replay.newest_members(), parts_.replay.applied());
         first_recent_ = core_.beginnings()
                             .record_of(core_.snapshots().newest())
                             .value_or(parts_.log->next_position());
+        first_needed_ = keeps_older() ? parts_.log->first_position() : first_recent_;
         peers_.set_identity(parts_.options.joins);
         error_code ec;
         peers_.open(ec);
@@ -133,6 +133,14 @@ public:
     /// A snapshot that begins during a fetch would be older than the fetched one.
     bool may_save() const { return core_.may_save() && !exchange_->fetching(); }
     bool sends_state() const { return exchange_ && exchange_->has_readers(); }
+    /// See member_log::take_place.
+    bool take_place(std::uint64_t state_bytes)
+    {
+        bool const has_place = parts_.log->take_place(state_bytes);
+        if (!has_place && !std::exchange(awaits_place_, true))
+            run_later();
+        return has_place;
+    }
     /// See command_log::snapshot_taken.
     void on_saved(bool whole, std::span<log_index const> kept)
     {
@@ -143,14 +151,14 @@ public:
     }
 
     /// These two as in command_log.
-    void share_volume(std::optional<std::uint64_t> snapshot_bytes)
+    void share_volume(snapshot_sizes const& sizes)
     {
         if (!parts_.log)
             return;
-        parts_.log->share_volume(first_recent_, snapshot_bytes);
-        if (!snapshot_bytes)
+        parts_.log->share_volume(first_recent_, first_needed_, sizes);
+        if (!sizes.limits_log)
             return;
-        snapshot_bytes_ = *snapshot_bytes;
+        snapshot_bytes_ = sizes.kept;
         volume_bytes_ = 0;
         measure_volume();
     }
@@ -238,8 +246,6 @@ private:
             begin_closing();
         memory_.update(core_.consensus().log().memory(), core_.waiting_bytes());
         deliver(todo);
-        if (core_.wants_snapshot())
-            parts_.owner->save(true);
         if (is_full && !awaits_retry_ && core_.takes_part() && may_save())
             parts_.owner->lacks_space();
         if (core_.takes_part())
@@ -264,9 +270,9 @@ private:
     /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
     void schedule_step(bool has_answered)
     {
-        auto const deadline = (std::min)(
-            core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy()),
-            health_.deadline());
+        auto const deadline = (std::min)(core_.deadline(exchange_->is_busy() || admin_->is_busy() ||
+                                                        turns_.is_busy() || awaits_place_),
+                                         health_.deadline());
         health_.expect_step(deadline);
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
@@ -316,30 +322,36 @@ private:
     /// The log will begin anew after the records that it has got so far.
     void on_new_snapshot()
     {
-        first_recent_ = parts_.log->next_position();
+        auto const previous = std::exchange(first_recent_, parts_.log->next_position());
+        first_needed_ = keeps_older() ? previous : first_recent_;
         if (!parts_.disk_is_full())
             return;
         parts_.log->use_last_space(); // It must write that beginning before it can be trimmed.
-        awaits_retry_ = parts_.reads_entries();
+        awaits_retry_ = true;
+    }
+    /// A lone voter keeps the records since its older snapshot.
+    bool keeps_older() const { return core_.snapshots().needed() < core_.snapshots().newest(); }
+
+    void hear(shared_log_news what)
+    {
+        if (what == shared_log_news::has_place && awaits_last_place_)
+            return static_cast<void>(linger_.cancel());
+        if (parts_.owner && (what == shared_log_news::needs_snapshot ||
+                             (what == shared_log_news::cannot_read && core_.on_unreadable())))
+            parts_.owner->needs_snapshot();
+        run_later();
     }
 
     /// Others may have filled the volume only for a moment, so a small one is measured repeatedly.
     void measure_volume()
     {
         next_volume_check_ = (time_point::max)();
-        parts_.world.file_job(
-            [directory = state_directory(parts_.options.directory)](any_files& files, error_code&) {
-                return directory.free_space(files);
-            },
-            this->on_loop([this](error_code ec, std::uint64_t free) {
-                if (ec)
-                    return;
-                // An unlimited volume reports the largest number.
-                volume_bytes_ = (std::max)({volume_bytes_, free, free + snapshot_bytes_});
-                core_.on_volume(volume_bytes_);
-                if (core_.has_small_volume())
-                    next_volume_check_ = parts_.now() + std::chrono::seconds(1);
-            }));
+        parts_.log->measure_volume(this->on_loop([this](volume const& v) {
+            volume_bytes_ = (std::max)(volume_bytes_, v.room() + snapshot_bytes_);
+            core_.on_volume({volume_bytes_});
+            if (core_.has_small_volume())
+                next_volume_check_ = parts_.now() + std::chrono::seconds(1);
+        }));
     }
 
     void store_verdict(std::vector<std::byte> const& file)
@@ -359,26 +371,20 @@ private:
 
     void read(std::shared_ptr<entry_scan> const& scan)
     {
-        auto const& log = *parts_.log->wal();
-        if (!scan->cursor) {
-            scan->from = (std::max)(scan->from, log.first_position());
-            scan->cursor = new_shared<record_cursor>(log, scan->from);
+        if (!scan->reader) {
+            scan->from = (std::max)(scan->from, parts_.log->first_position());
+            scan->reader = parts_.log->reader(scan->from);
         }
-        scan->cursor->refresh(log);
-        parts_.world.file_job(
-            [scan](any_files& files, error_code& ec) {
-                scan->cursor->read(
-                    files, [&](position, bytes record) { scan->take(record); }, ec);
-            },
-            this->on_loop([this, scan](error_code ec) {
-                auto const [wake, failed] =
-                    core_.older().on_read(*scan, ec, parts_.log->first_position());
-                if (failed != 0)
-                    parts_.owner->not_read(failed, ec);
-                if (wake)
-                    wake();
-                run();
-            }));
+        scan->reader->read([scan](position, bytes record) { scan->take(record); },
+                           this->on_loop([this, scan](error_code ec) {
+                               auto const [wake, failed] =
+                                   core_.older().on_read(*scan, ec, parts_.log->first_position());
+                               if (failed != 0)
+                                   parts_.owner->not_read(failed, ec);
+                               if (wake)
+                                   wake();
+                               run();
+                           }));
     }
 
     void follow_members()
@@ -417,14 +423,20 @@ private:
         core_.on_skipping(state.is_skipping);
         if (!state.lags)
             parts_.state_as_of = r.as_of();
-        state.is_due = state.is_due && may_save();
+        // The place comes before the turn, so no member holds up its group while it waits for one.
+        bool const wants_place = (state.is_due || state.is_ready) && may_save();
+        bool const has_place = wants_place && parts_.log->take_place(state.bytes);
+        awaits_place_ = wants_place && !has_place;
+        if (!wants_place && !state.uses_place)
+            parts_.log->leave_place();
+        state.is_due = state.is_due && has_place;
         auto const todo =
             turns_.step({state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
         for (auto const& [to, m] : todo.messages)
             peers_.send(to, 0, group_message::encode(m));
         clients_->on_leader(r.leader(now));
         clients_->redirect(todo.redirects_clients);
-        if (todo.saves)
+        if (todo.saves || (state.is_ready && has_place))
             parts_.owner->save(true);
     }
 
@@ -433,6 +445,7 @@ private:
     void stop(group_effects::failure const& f)
     {
         end_services(f.ec);
+        parts_.log->leave_place();
         if (f.lingers) {
             linger_.expires_after(linger_time);
             linger_.wait([peers = parts_.peers](error_code) { peers->stop(); });
@@ -467,9 +480,17 @@ private:
         if (!may_save_last_)
             return close_log();
         // The present step may not have delivered its entries yet.
-        run_on(parts_.world.get_executor(), this->on_loop([this] {
-            parts_.owner->save_last(core_.begin_saving(), this->on_loop([this] { close_log(); }));
-        }));
+        run_on(parts_.world.get_executor(), this->on_loop([this] { save_last(); }));
+    }
+    void save_last()
+    {
+        if (parts_.log->take_place(parts_.owner->saving().bytes))
+            return parts_.owner->save_last(core_.begin_saving(),
+                                           this->on_loop([this] { close_log(); }));
+        if (std::exchange(awaits_last_place_, true))
+            return close_log();
+        linger_.expires_after(snapshot_schedule::close_time);
+        linger_.wait(this->on_loop([this](error_code) { save_last(); }));
     }
 
     void close_log()
@@ -639,7 +660,7 @@ private:
     peer_engine& peers_ = *parts_.peers;
     member_sender<> sender_{peers_};
     memory_share memory_{parts_.options.memory, this->executor_, [this] {
-                             core_.reclaim_log(parts_.now());
+                             core_.reclaim_log();
                              run_later();
                          }};
     member_health<World> health_{parts_};
@@ -660,6 +681,8 @@ private:
     std::uint64_t volume_bytes_ = 0;     ///< The most since then, because the log takes room too.
     time_point next_volume_check_ = (time_point::max)();
     position first_recent_ = 1; ///< The newest snapshot replaces the records before this one.
+    position first_needed_ = 1; ///< The records from here on stay until a further snapshot.
+    bool awaits_place_ = false, awaits_last_place_ = false; ///< See durable_log::take_place.
     bool awaits_retry_ = false; ///< The log was full before that snapshot, and has not tried since.
     bool may_save_last_ = false; ///< may_save() held until the member left its group.
 };

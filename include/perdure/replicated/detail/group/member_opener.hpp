@@ -13,6 +13,7 @@
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -44,13 +45,15 @@ public:
     scanned_log scanned() const override { return {.id = parts_.log->id()}; }
 
     /// Records that this disk has lost are no error, because other members have them.
+    void find_gap(position, shared_function<void(bool)> const& done) override { done(false); }
+
     void replay(position, std::vector<std::byte> const& resume, done_function done) override
     {
         auto const first = parts_.log->first_position();
         if (auto const ec = parts_.replay.begin(resume, first, *parts_.codec.types.state, report_))
             return done(ec);
-        if (parts_.reads_entries())
-            parts_.replay.limit_memory(parts_.options.consensus.bytes_kept);
+        parts_.replay.limit_memory(
+            (std::min)(parts_.options.consensus.bytes_kept, runner_->memory().opening_bytes()));
         if (parts_.codec.types.database)
             parts_.replay.keep_indexes();
         read_verdict(done);
@@ -59,7 +62,7 @@ public:
     error_code identify(std::optional<manifest> const& stored, manifest& m) override
     {
         // A shared log has no type for each member.
-        if (stored && !parts_.log->wal() && !stored->type.empty() && stored->type != m.type) {
+        if (stored && is_shared_ && !stored->type.empty() && stored->type != m.type) {
             report_.detail = "it holds '" + stored->type + "', not '" + m.type + "'";
             return errc::wrong_type;
         }
@@ -71,8 +74,8 @@ public:
         has_lost_log_ = stored && report_.log.outcome == recovery_outcome::created;
         m.of = manifest::kind::member;
         m.log = parts_.log->id();
-        if (auto* const own = parts_.log->wal(); own && stored && stored->log == m.log) {
-            auto const newest = log_access::engine(*own)->newest_segment();
+        if (stored && stored->log == m.log) {
+            auto const newest = parts_.log->newest_segment();
             auto const last = parts_.log->next_position() - 1;
             has_lost_log_ = has_lost_log_ || stored->is_ahead_of(newest, last);
             m.end = stored->end_within(newest, last);
@@ -88,8 +91,6 @@ public:
     void repair(done_function done) override
     {
         parts_.log->on_trim_failure = trim_failure_handler();
-        if (auto* const own = parts_.log->wal())
-            log_access::engine(*own)->note_rarely();
         auto const& last = core_.consensus().log();
         file_job(
             [directory = parts_.options.directory, found = report_.log, disk = last.disk(),
@@ -169,7 +170,8 @@ private:
                      }
                      if (ec)
                          return done(ec);
-                     if (parts_.options.log && !place.has_own_log)
+                     is_shared_ = parts_.options.log && !place.has_own_log;
+                     if (is_shared_)
                          runner_->share_log(place);
                      report_ignored_options();
                      open_log(done);
@@ -183,7 +185,7 @@ private:
         if (!o.storage.on_event)
             return;
         auto ignored = ignored_;
-        if (!parts_.log->wal())
+        if (is_shared_)
             ignored.on_shared_log(o.storage.log, log_share<World>::options_of(*o.log));
         for (auto const& text : ignored.texts())
             run_on(parts_.world.get_executor(), guard([runner = runner_, text] {
@@ -260,6 +262,7 @@ private:
     ignored_options ignored_;
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
+    bool is_shared_ = false;    ///< The records are in a shared log.
     bool has_lost_log_ = false; ///< The manifest proves that the log or its end is gone.
 };
 

@@ -38,7 +38,7 @@ struct member_parts {
         : world(std::move(w)),
           options(std::move(o)),
           codec(std::move(c)),
-          log(std::make_unique<durable_wal<World>>(world, member_log_options(options))),
+          log(own_log()),
           peers(make_group_peers(world, options, listener))
     {
         // Health and metrics must watch the certificates that shared connections really use.
@@ -47,11 +47,16 @@ struct member_parts {
             log_share<World>::check(options);
     }
 
+    std::unique_ptr<durable_log> own_log() const
+    {
+        auto made = std::make_unique<durable_wal<World>>(world, member_log_options(options));
+        made->note_rarely();
+        return made;
+    }
+
     /// Leases must expire while the machine is suspended.
     time_point now() const { return world.now_with_suspend(); }
     bool disk_is_full() const { return log && log->is_full(); }
-    /// Whether entries can come from the disk. A shared log would have to read those of all groups.
-    bool reads_entries() const { return log->wal() != nullptr; }
 
     World world;
     replicated_options options;

@@ -448,8 +448,8 @@ private:
                             log.next_link.used_bytes, log.record_bytes_max};
         place.bytes_max = segment_limit(o_.retention, {log.readable, log.front}, false);
         if constexpr (requires { fs_->free_space(o_.directory); })
-            place.bytes_max =
-                (std::min)(place.bytes_max, fs_->free_space(o_.directory) / opening_share);
+            place.bytes_max = (std::min)(place.bytes_max,
+                                         volume{fs_->free_space(o_.directory)}.first_segment_max());
         auto header = header_for(o_, out.log, now_ms, place);
         chain_segment made;
         auto const make = [&] {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_RECOVER_SEGMENT_SIZES_HPP
 #define PERDURE_WAL_DETAIL_RECOVER_SEGMENT_SIZES_HPP
 
+#include <perdure/detail/volume.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/options.hpp>
@@ -24,9 +25,6 @@ namespace perdure::detail {
 
 inline constexpr std::uint64_t segment_bytes_min = std::uint64_t{256} * 1024;
 inline constexpr std::uint64_t any_segment_size = ~std::uint64_t{0};
-/// A segment that an opening makes takes at most this part of the free space, because the log's
-/// owner has not yet said how much its snapshots need.
-inline constexpr std::uint64_t opening_share = 32;
 
 inline bool has_default_segments(wal_options const& o) noexcept
 {
@@ -87,25 +85,28 @@ inline bool is_oversized(std::uint64_t allocated, std::span<chain_segment const>
 
 /* The part of a volume that a log may take, if it can be trimmed only after a snapshot.
  *
- * The records after the newest snapshot get a quarter of the volume. The older snapshot and the
- * records before the newest one can go at any time. So on three times a state's size, the next
- * snapshot always fits beside the newest, however fast records arrive.
+ * The records after the newest snapshot get volume::recent_max(). The older snapshot and the records
+ * before the newest one can go at any time. So the next snapshot fits, however fast records arrive.
  */
 struct volume_share {
     std::uint64_t recent = 0;    ///< The segments that no trim up to the newest snapshot removes.
     std::uint64_t others = 0;    ///< The other segments, and the snapshots.
     std::uint64_t waiting = 0;   ///< The group that needs the next segment, and may lengthen it.
     bool is_one_segment = false; ///< Only a next segment lets the recent one go.
+    std::uint64_t reserve = 0;   ///< So many bytes must stay free.
 
     /// The most bytes that the next segment may have; 0 if the log must wait for a snapshot.
     std::uint64_t next_max(std::uint64_t free) const noexcept
     {
-        auto const share = free / 4 + (recent + others) / 4;
+        if (reserve != 0 && free < reserve + waiting + segment_bytes_min)
+            return 0;
+        auto const share = volume{free, recent + others}.recent_max();
         auto const room = share - (std::min)(share, recent + waiting);
         if (room < segment_bytes_min) // A short log is not worth a snapshot.
             return is_one_segment || recent < 8 * segment_bytes_min ? segment_bytes_min : 0;
         // A trim frees only whole segments, so the share must hold several.
-        return (std::max)((std::min)(room, share / 4), segment_bytes_min);
+        auto const unreserved = reserve != 0 ? free - reserve - waiting : any_segment_size;
+        return (std::max)((std::min)({room, share / 4, unreserved}), segment_bytes_min);
     }
 };
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_WRITE_CONSUMER_HOLDS_HPP
 #define PERDURE_WAL_DETAIL_WRITE_CONSUMER_HOLDS_HPP
 
+#include <perdure/detail/volume.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/detail/read/consumer_look.hpp>
 #include <perdure/wal/detail/read/place_match.hpp>
@@ -75,9 +76,9 @@ public:
             bool const is_late = rules.stuck_after.count() != 0 &&
                                  (std::min)(since(p.moved, now), lag_time(status, durable, now)) >=
                                      rules.stuck_after;
-            status.is_stuck =
-                is_late || status.error == errc::position_out_of_range ||
-                (from < keeping.wanted() && status.lag_bytes > look.free_bytes && !look.error);
+            status.is_stuck = is_late || status.error == errc::position_out_of_range ||
+                              (from < keeping.wanted() && !look.error &&
+                               !volume{look.free_bytes}.fits_lag(status.lag_bytes));
             if (!std::exchange(p.is_stuck, status.is_stuck) && status.is_stuck)
                 newly_stuck.push_back(std::move(status));
             progressed.push_back(p);

@@ -289,7 +289,7 @@ public:
     /// Names the segment that follows the one in use, to be made beforehand.
     wal_format::segment_header const& name_next(std::uint64_t salt, std::uint64_t now_ms)
     {
-        writing_.name_next(keeping_.front(), rate_.is_busy(), salt, now_ms);
+        writing_.name_next(keeping_.front(), rate_.is_busy(), salt, now_ms, space_.segment_max());
         return writing_.next_header();
     }
     /// Whether trims have left so few records that name_next() should replace the next segment.

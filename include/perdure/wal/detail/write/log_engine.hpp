@@ -69,7 +69,7 @@ public:
     /// and all later records will never be.
     virtual void written(error_code, position first, std::size_t count) = 0;
     /// The records wait for a shortage to end. This is called after each attempt.
-    virtual void postponed() {}
+    virtual void postponed() = 0;
 
 protected:
     ~log_listener() = default;

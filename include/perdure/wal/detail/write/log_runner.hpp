@@ -780,18 +780,13 @@ private:
     void prepare_next_segment(guard const&, bool is_opening = false)
     {
         auto const& header = core_.name_next(world_.entropy(), now_ms());
-        std::uint64_t free_min = 0;
-        // On a tiny volume, other logs may still need that space for their first segments.
-        if (is_opening && has_default_segments(options_))
-            free_min = 4 * segment_bytes_min;
-        if (free_min != 0 && header.allocated_bytes > free_min)
-            free_min = opening_share * header.allocated_bytes;
         world_.file_job(
-            [disk = disk_, free_min, header,
+            [disk = disk_, is_optional = is_opening && has_default_segments(options_), header,
              share = core_.space().share(core_.writing().chain(), 0)](any_files& fs,
                                                                       error_code& ec) mutable {
                 auto const files = std::exchange(disk, {});
-                if ((free_min == 0 || files->free_space(fs) >= free_min) &&
+                if ((!is_optional ||
+                     volume{files->free_space(fs)}.fits_spare(header.allocated_bytes)) &&
                     !files->exceeded_share(fs, header, share))
                     files->prepare(fs, header, ec);
             },

@@ -264,12 +264,13 @@ public:
     // -- segments
 
     /// Names the segment that follows the one in use, to be made. The records from `front` on are kept.
-    void name_next(position front, bool is_busy, std::uint64_t salt, std::uint64_t now_ms)
+    void name_next(position front, bool is_busy, std::uint64_t salt, std::uint64_t now_ms,
+                   std::uint64_t bytes_max = any_segment_size)
     {
         kept_records const kept(chain_, front);
         auto const before = (std::max)(active().header.allocated_bytes, is_busy ? kept.bytes : 0);
         next_header_ = header_of_next(active().header.sequence, salt, now_ms, before,
-                                      segment_limit(options_->retention, kept, is_busy));
+                                      (std::min)(segment_limit(options_->retention, kept, is_busy), bytes_max));
     }
     /// Names a segment of that size in place of the next one.
     void shrink_next(std::uint64_t bytes, std::uint64_t salt, std::uint64_t now_ms)

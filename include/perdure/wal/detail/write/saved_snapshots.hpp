@@ -14,6 +14,11 @@ namespace perdure::detail {
 struct saved_snapshots {
     position next = 1;       ///< The first record that the newest one lacks.
     std::uint64_t bytes = 0; ///< At least this much of the volume is theirs.
+    /// A new segment leaves so many bytes free, until log_engine::use_last_space.
+    std::uint64_t reserve = 0;
+    std::uint64_t segment_max = ~std::uint64_t{0};
+
+    friend bool operator==(saved_snapshots const&, saved_snapshots const&) = default;
 };
 
 } // namespace perdure::detail

@@ -86,13 +86,18 @@ public:
     bool keeps_segment(time_point now) const noexcept { return now < keeps_segment_until_; }
     /// After the answer `shrink`: the size for the next segment.
     std::uint64_t smaller_size() const noexcept { return smaller_size_; }
+    std::uint64_t segment_max() const noexcept
+    {
+        return saved_ ? saved_->segment_max : any_segment_size;
+    }
     /// Limits the segment after `chain`, unless the log may fill the volume or the user has chosen the size.
     std::optional<volume_share> share(std::span<chain_segment const> chain,
                                       std::uint64_t waiting) const noexcept
     {
         if (!saved_ || !has_default_segments(*options_))
             return std::nullopt;
-        volume_share out{chain.back().header.allocated_bytes, saved_->bytes, waiting, true};
+        volume_share out{chain.back().header.allocated_bytes, saved_->bytes, waiting, true,
+                         uses_last_space_ ? 0 : saved_->reserve};
         for (auto const& s : chain.first(chain.size() - 1)) {
             bool const is_recent = s.positions.last >= saved_->next;
             (is_recent ? out.recent : out.others) += s.used_bytes;

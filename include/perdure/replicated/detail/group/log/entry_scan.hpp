@@ -20,7 +20,7 @@
 
 namespace perdure::detail {
 
-class record_cursor;
+class record_pass;
 
 /* One pass over a member's records, which finds committed entries in their order. While a read is in
  * flight, only its file job uses this object.
@@ -35,8 +35,8 @@ struct entry_scan {
     /// The first entry that came too early, for example in a rewrite. It needs another pass.
     log_index passed = ~log_index(0);
     ballot_runs committed{};
-    std::vector<log_entry> found{};          ///< They end before `next`.
-    std::shared_ptr<record_cursor> cursor{}; ///< The runner's.
+    std::vector<log_entry> found{};        ///< They end before `next`.
+    std::shared_ptr<record_pass> reader{}; ///< The runner's.
 
     bool can_find(log_index entry) const noexcept { return entry == next && next < passed; }
 

@@ -26,8 +26,8 @@ namespace perdure::detail {
 
 /* One group's account in a memory_budget.
  *
- * The budget asks a group only once for each byte. The group's log_reclaim keeps the request until
- * it is met.
+ * The budget asks a group only once for each byte. Its log_retention keeps the request until the
+ * disk has those entries.
  *
  * Invariant: the budget's sums are those of its accounts.
  */
@@ -71,6 +71,12 @@ public:
         return true;
     }
 
+    /// The most bytes that the log may take while all groups open together.
+    std::size_t opening_bytes() const noexcept
+    {
+        return budget_ ? budget_->limit_ / 4 * 3 / budget_->shares_.size() : ~std::size_t{0};
+    }
+
     /// Reports the bytes of the log in memory, and of the commands that wait for their commit.
     void update(std::size_t log, std::size_t waiting)
     {
@@ -100,7 +106,7 @@ private:
         budget_->reclaiming_ += reclaiming - std::exchange(reclaiming_, reclaiming);
     }
 
-    /// It asks for much at once, so that the groups are sorted rarely, and snapshots are worthwhile.
+    /// It asks for much at once, so that the groups are sorted rarely.
     void reclaim_from_largest()
     {
         auto& b = *budget_;

@@ -139,7 +139,7 @@ public:
         for (auto const& weak : backups_)
             if (auto const s = weak.lock();
                 s && s->end() > log.base() && log.memory() <= replica_.options().bytes_waiting_max)
-                last = (std::min)(last, s->end() - 1);
+                last = (std::min)(last, (std::max)(s->end() - 1, replica_.overdue_until()));
         auto const oldest = (std::min)(beginnings_.oldest(), log.snapshot());
         replica_.set_readable({(std::max)(oldest, unreadable_), last});
     }

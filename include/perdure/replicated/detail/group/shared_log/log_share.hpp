@@ -13,12 +13,14 @@
 #include <perdure/replicated/detail/group/log/log_place.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_engine.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_runner.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
 
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <set>
@@ -26,6 +28,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -73,13 +76,12 @@ public:
     /// @param log  a shared_log
     static shared_log_state const& contents_of(auto const& log) { return log.state_; }
 
-    /// @param on_unreadable  asks the member to write its records again, and to trim the old ones.
     log_share(World world, std::same_as<replicated_options> auto const& o, log_place place,
-              shared_function<void()> on_unreadable = {})
+              shared_function<void(shared_log_news)> on_news = {})
         : world_(std::move(world)),
           shared_(o.log, &o.log->state_),
-          user_(new_shared<log_user>(log_user{std::move(place), o.group, o.storage.log.on_event,
-                                              std::move(on_unreadable)}))
+          user_(new_shared<log_user>(
+              log_user{std::move(place), o.group, o.storage.log.on_event, std::move(on_news)}))
     {
     }
     log_share(log_share const&) = delete;
@@ -101,24 +103,17 @@ public:
         runner_->ask(*user_, request::open, std::move(opened));
     }
 
-    /// Passes on the records that the opening has read, a piece for each turn of the loop.
     void replay(position from, visit_function visit, replayed_function done) override
     {
-        run_on(world_.get_executor(), guarded(std::weak_ptr(user_), [this, from, visit, done] {
-                   auto const user = user_; // The visitor may destroy this object.
-                   auto const pass = [&](position at, std::span<std::byte const> record) {
-                       if (at >= from && !user->has_ended())
-                           visit(at, record);
-                   };
-                   for (std::size_t n = 0; !user->has_ended();) {
-                       if (user_->records.empty())
-                           return done({}, user_->next);
-                       if (n >= piece_bytes)
-                           return replay(from, visit, done);
-                       n += user_->records.take_oldest(pass);
-                   }
-               }));
+        if (user_->records)
+            replay_from_memory(from, visit, done);
+        else
+            replay_from_disk(reader(from), visit, done);
     }
+    bool has_damaged_tail() const override { return user_->has_damaged_tail; }
+    std::uint64_t newest_segment() const override { return 0; }
+    /// A witness notes the segments of one state's log.
+    bool set_witness(std::shared_ptr<log_witness> const&) override { return false; }
 
     /// A new stream is on disk before the directory is bound to it.
     void begin_writing(recovery_report& report, done_function done) override
@@ -133,6 +128,7 @@ public:
             done(ec);
         });
         user_->on_trim_failure = on_trim_failure;
+        user_->records = nullptr;
         runner_->ask(
             *user_, request::begin_writing,
             guarded(std::weak_ptr(user_),
@@ -155,7 +151,16 @@ public:
         if (!runner_->append_in_place(*user_, source))
             durable_log::append_from(source, ec);
     }
+    std::shared_ptr<record_pass> reader(position from) override
+    {
+        return new_shared<stream_reader>(*this, from);
+    }
     void trim(position up_to) override { runner_->trim(*user_, up_to); }
+    /// The segments also have records of other members, so a trim alone frees nothing.
+    void when_trimmed(done_function const& done) override
+    {
+        run_on(world_.get_executor(), [done] { done({}); });
+    }
 
     void close(done_function done) override
     {
@@ -170,22 +175,56 @@ public:
             run_on(world_.get_executor(), [closed]() mutable { closed(error_code(errc::closed)); });
     }
 
-    std::optional<wal_event> trouble() const override
+    void share_volume(position, position needed, snapshot_sizes const& sizes) override
     {
-        return log() ? log()->trouble() : std::nullopt;
+        if (runner_)
+            runner_->share_volume(*user_, needed, sizes);
     }
-    bool is_full() const override { return log() && log()->is_full(); }
+    bool asks_for_snapshots() const noexcept override { return true; }
+    void measure_volume(shared_function<void(volume const&)> done) override
+    {
+        if (runner_)
+            done(runner_->measured());
+    }
+    bool take_place(std::uint64_t state_bytes) override
+    {
+        return !runner_ || runner_->take_place(*user_, state_bytes);
+    }
+    void leave_place() override
+    {
+        if (runner_)
+            runner_->leave_place(*user_);
+    }
     void release_spare() override
     {
         if (log())
             log()->release_spare();
     }
+    void use_last_space() override
+    {
+        if (runner_)
+            runner_->use_last_space();
+    }
+
+    std::vector<std::string> stuck_consumers() const override
+    {
+        return log() ? log()->stuck_consumers() : std::vector<std::string>();
+    }
+    std::optional<wal_event> trouble() const override
+    {
+        return log() ? log()->trouble() : std::nullopt;
+    }
+    bool is_full() const override { return log() && log()->is_full(); }
     bool has_failed() const override { return user_->failure.failed(); }
-    bool has_damaged_tail() const override { return user_->has_damaged_tail; }
 
     wal_format::log_id id() const override { return user_->log; }
     position first_position() const override { return user_->first; }
     position next_position() const override { return user_->next; }
+    position durable_position() const override
+    {
+        return log() ? runner_->durable_position(*user_) : 0;
+    }
+    std::uint64_t written_bytes() const override { return user_->written_bytes; }
     /// Those of the whole log.
     wal_counters counters() const override { return log() ? log()->counters() : last_counters_; }
     latency_histogram sync_times() const override
@@ -200,7 +239,74 @@ public:
 private:
     static constexpr std::size_t piece_bytes = std::size_t{512} << 10;
 
+    class stream_reader final : public record_pass {
+    public:
+        stream_reader(log_share const& share, position from)
+            : share_(share), pass_(new_shared<stream_pass>(from))
+        {
+        }
+        void read(visit_function visit, done_function done) override
+        {
+            if (share_.runner_)
+                return share_.runner_->read(share_.user_, pass_, visit, done);
+            run_on(share_.world_.get_executor(), [done] { done(errc::closed); });
+        }
+
+    private:
+        log_share const& share_;
+        std::shared_ptr<stream_pass> pass_;
+    };
+
     log_engine* log() const { return runner_ ? runner_->log() : nullptr; }
+
+    /// Passes on a piece for each turn of the loop.
+    void replay_from_memory(position from, visit_function const& visit,
+                            replayed_function const& done)
+    {
+        run_on(world_.get_executor(),
+               guarded(std::weak_ptr(user_), [this, from, visit, done, records = user_->records] {
+                   auto const user = user_; // The visitor may destroy this object.
+                   std::size_t bytes = 0;
+                   auto const pass = [&](position at, std::span<std::byte const> record) {
+                       bytes += record.size();
+                       if (at >= from && !user->has_ended())
+                           visit(at, record);
+                   };
+                   auto next = records->visit(from, pass);
+                   while (next != 0 && bytes < piece_bytes)
+                       next = records->visit(next, pass);
+                   if (!user->has_ended())
+                       next == 0 ? done({}, user->next) : replay_from_memory(next, visit, done);
+               }));
+    }
+
+    void replay_from_disk(std::shared_ptr<record_pass> const& in, visit_function const& visit,
+                          replayed_function const& done)
+    {
+        auto const piece = new_shared<std::vector<std::byte>>();
+        in->read(
+            [piece](position at, std::span<std::byte const> record) {
+                byte_writer out(*piece);
+                out.u64(at);
+                out.sized_bytes(record);
+            },
+            guarded(std::weak_ptr(user_), [this, in, piece, visit, done](error_code ec) {
+                auto const user = user_; // The visitor may destroy this object.
+                for (byte_reader found(*piece); found.remaining() != 0 && !user->has_ended();) {
+                    auto const at = found.u64();
+                    visit(at, found.sized_bytes(found.remaining()));
+                }
+                if (user->has_ended())
+                    return;
+                if (!ec)
+                    return replay_from_disk(in, visit, done);
+                if (ec == errc::acknowledged_data_lost)
+                    ec = explained(ec, "the shared log in '" + shared_->options.directory +
+                                           "'; close all its members and open them again, which "
+                                           "repairs it");
+                done(ec == errc::position_out_of_range ? error_code() : ec, user->next);
+            }));
+    }
 
     error_code join()
     {
@@ -210,7 +316,8 @@ private:
             options.type = shared_log_type;
             options.retention = {};
             options.waits_for_space = true;
-            shared_->engine = r = new_shared<runner>(world_, std::move(options));
+            shared_->engine = r =
+                new_shared<runner>(world_, std::move(options), shared_->on_volume);
         }
         if (r->executor() != world_.get_executor()) {
             user_->detail = "its shared log is open on another executor; give all groups the same";
@@ -234,7 +341,8 @@ private:
             return r;
         r.recovered = {user_->first, user_->next - 1};
         r.durable = r.recovered.last;
-        r.lost = user_->records.lost(user_->first, user_->next);
+        r.lost = user_->lost;
+        r.bytes = user_->bytes;
         if (!r.lost.empty())
             r.outcome = recovery_outcome::damaged;
         else if (user_->stream == 0)
@@ -257,9 +365,9 @@ private:
 template <class World>
 std::unique_ptr<durable_log> make_log_share(World const& world, replicated_options const& o,
                                             log_place const& place,
-                                            shared_function<void()> const& on_unreadable)
+                                            shared_function<void(shared_log_news)> const& on_news)
 {
-    return std::make_unique<log_share<World>>(world, o, place, on_unreadable);
+    return std::make_unique<log_share<World>>(world, o, place, on_news);
 }
 
 } // namespace perdure::detail

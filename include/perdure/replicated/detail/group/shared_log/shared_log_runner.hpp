@@ -12,12 +12,17 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/detail/volume.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/log/damaged_tail.hpp>
 #include <perdure/replicated/detail/group/log/log_place.hpp>
+#include <perdure/replicated/detail/group/shared_log/record_finder.hpp>
+#include <perdure/replicated/detail/group/shared_log/save_planner.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_engine.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
 #include <perdure/replicated/detail/group/shared_log/stream_index.hpp>
+#include <perdure/replicated/detail/group/shared_log/stream_pass.hpp>
 #include <perdure/replicated/detail/group/shared_log/stream_records.hpp>
 #include <perdure/replicated/detail/group/shared_log/write_throttle.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -29,6 +34,7 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -50,8 +56,8 @@ struct log_user {
     log_place place;
     std::string group;
     std::function<void(wal_event const&)> on_event;
-    shared_function<void()> on_unreadable{}; ///< Damage keeps its records from being moved.
-    std::weak_ptr<log_listener> listener{};  ///< Once the member may append.
+    shared_function<void(shared_log_news)> on_news{};
+    std::weak_ptr<log_listener> listener{}; ///< Once the member may append.
     shared_function<void(error_code)> on_trim_failure{};
 
     request wants = request::open;
@@ -64,9 +70,14 @@ struct log_user {
     stream_id stream = 0; ///< 0 if the log has none for this member, until it begins writing.
     position first = 1, next = 1;
     bool has_damaged_tail = false;
-    stream_records records{};
+    std::vector<position_range> lost{};
+    std::uint64_t bytes = 0;
+    std::shared_ptr<stream_records const> records{}; ///< Null: the replay reads them from the disk.
 
-    position_range stored{}; ///< The listener has yet to hear of these.
+    position_range stored{};   ///< The listener has yet to hear of these.
+    position written_next = 1; ///< The position after the last record that the log has written.
+    std::uint64_t written_bytes = 0;
+    bool wants_place = false; ///< It has one, or waits for one.
 
     bool is_gone = false; ///< Its log_share was destroyed.
     bool has_ended() const noexcept { return is_gone; }
@@ -78,8 +89,12 @@ struct log_user {
  *                 `-------`--> failed -> closed
  *
  * As a member's own log does, it first reads, and changes files only when a member begins writing.
- * The reading keeps the records of all streams in memory for the members that open soon. After a
- * failure, the next member that opens reads the log anew.
+ * The reading keeps a short log in memory for the members that open soon. All other records come
+ * from a record_finder. After a failure, the next member that opens reads the log anew.
+ *
+ * It measures the volume for all members, and frees space in this order: the save_planner asks for
+ * snapshots, the members write new beginnings and trim, and the remaining old records are moved. All
+ * of that writes, so the log waits before its volume is full, and then uses the reserve for it.
  *
  * Invariants:
  *   1. a directory and a stream have one user at a time;
@@ -97,8 +112,10 @@ class shared_log_runner final : public shared_log_engine,
 
 public:
     /// @param options  of a member's log
-    shared_log_runner(World world, wal_options options)
-        : base(std::move(world)), options_(std::move(options))
+    /// @param on_volume  see shared_log_state
+    shared_log_runner(World world, wal_options options,
+                      shared_function<void(volume const&)> on_volume)
+        : base(std::move(world)), options_(std::move(options)), on_volume_(std::move(on_volume))
     {
     }
 
@@ -146,7 +163,7 @@ public:
         if (!ec)
             ec = write(index_.append(user.stream, records.size(), user.group), records);
         if (!ec)
-            user.next += records.size();
+            appended(user, records.size());
     }
     /// See log_engine::append_in_place.
     bool append_in_place(log_user& user, record_source const& records)
@@ -159,7 +176,7 @@ public:
         if (!log()->append_in_place(whole))
             return false;
         index_.submit(batch, whole.bytes_of(0));
-        user.next += records.size();
+        appended(user, records.size());
         return true;
     }
     void trim(log_user& user, position up_to)
@@ -169,6 +186,80 @@ public:
         auto mark = index_.mark(user.stream);
         mark.first = user.first = up_to + 1;
         write(mark);
+    }
+
+    /// See record_pass::read.
+    void read(std::shared_ptr<log_user const> const& user, std::shared_ptr<stream_pass> const& pass,
+              record_pass::visit_function const& visit,
+              shared_function<void(error_code)> const& done)
+    {
+        if (is_changing_) { // The segments may change too.
+            later_reads_.push_back([=, this] { read(user, pass, visit, done); });
+            return;
+        }
+        auto const* const s = user->failure ? nullptr : index_.find(user->stream);
+        auto wanted = s ? pass->next_piece(*s, user->written_bytes) : std::vector<position>();
+        if (wanted.empty())
+            return run_on(executor_, [done, ec = user->failure] {
+                done(ec ? ec : errc::position_out_of_range);
+            });
+        if (!finder_)
+            finder_ = new_shared<record_finder>(log()->directory(), options_.packing);
+        keep_loaded();
+        // A later trim removes its segments in a later job.
+        world_.file_job(
+            [finder = finder_, chain = log_view<World>{*log()}.chain(), wanted = std::move(wanted),
+             pass, visit](any_files& files, error_code& ec) {
+                finder->read(
+                    files, chain, wanted, [&](bytes record) { pass->take(record, visit); }, ec);
+            },
+            [done, was_verified = phase_ == phase::read](error_code ec) {
+                // The opening has just read these records, so only the system's cache held them.
+                if (was_verified && ec == errc::acknowledged_data_lost)
+                    ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
+                done(ec);
+            });
+    }
+
+    /// These as in durable_log.
+    position durable_position(log_user const& user) const
+    {
+        auto const* const s = user.failure ? nullptr : index_.find(user.stream);
+        bool const is_durable =
+            s && !s->extents.empty() && s->extents.back().at <= log()->durable();
+        return is_durable ? user.written_next - 1 : 0;
+    }
+    void share_volume(log_user const& user, position needed, snapshot_sizes const& sizes)
+    {
+        auto const* const s = user.failure ? nullptr : index_.find(user.stream);
+        if (s && sizes.frees_log)
+            planner_.on_saved(user.stream, sizes.newest, stream_index::bytes_from(*s, needed));
+        else
+            planner_.remove(user.stream);
+        ask_for_snapshots();
+    }
+    volume const& measured() const noexcept { return volume_; }
+    bool take_place(log_user& user, std::uint64_t state_bytes)
+    {
+        user.wants_place = true;
+        return places_.take(user.stream, state_bytes);
+    }
+    void leave_place(log_user& user)
+    {
+        if (std::exchange(user.wants_place, false))
+            tell(places_.leave(user.stream), shared_log_news::has_place);
+    }
+    /// Gives the reserve to a full log, once no snapshot needs it and moves can free space. Any
+    /// earlier, new commands would use it up.
+    void use_last_space()
+    {
+        if (phase_ != phase::open || !places_.empty())
+            return;
+        std::uint64_t needed = 0;
+        for (auto const& [id, s] : index_.streams())
+            needed += planner_.held_by(id).value_or(s.bytes);
+        if (volume_.taken > 2 * needed + index_.slack())
+            log()->use_last_space();
     }
 
     // -- the program
@@ -204,11 +295,27 @@ private:
         return phase_ == phase::open && !is_changing_ && !s.is_removed && !owners_.contains(id);
     }
 
+    void appended(log_user& user, std::size_t count)
+    {
+        user.next += count;
+        if (!loaded_.empty())
+            loaded_.erase(user.stream);
+    }
+
+    void tell(stream_id id, shared_log_news what)
+    {
+        if (auto const at = owners_.find(id); at != owners_.end() && at->second->on_news)
+            at->second->on_news(what);
+    }
+
+    /// The member that gets its place notices that in its next step.
     void release(log_user& user)
     {
         if (auto const at = users_.find(user.place.directory);
             at != users_.end() && at->second == &user) {
             users_.erase(at);
+            places_.leave(user.stream);
+            planner_.remove(user.stream);
             owners_.erase(user.stream);
             if (user.place.binding)
                 owners_.erase(user.place.binding->stream);
@@ -229,6 +336,8 @@ private:
         });
         if (phase_ == phase::open && !is_changing_)
             tidy();
+        for (; !is_changing_ && !later_reads_.empty(); later_reads_.pop_front())
+            later_reads_.front()();
     }
 
     /// Returns nothing if the request must wait.
@@ -263,21 +372,20 @@ private:
         auto const* const s = index_.find(user.stream);
         if (!s) {
             // A stream is on disk before its binding, so this one is lost. A gap reports that.
-            user.next = binding ? 2 : 1;
+            user.written_next = user.next = binding ? 2 : 1;
+            if (binding)
+                user.lost = {{1, 1}};
             user.stream = 0; // It stays the owner of the lost one, which keeps copies out.
             return error_code();
         }
         if (s->in_flight != 0)
             return unless_full();
-        auto found = loaded_.extract(user.stream);
-        if (!found) {
-            if (may_interrupt())
-                load();
-            return std::nullopt;
-        }
-        user.records = std::move(found.mapped());
+        if (auto const found = loaded_.find(user.stream); found != loaded_.end())
+            user.records = found->second;
         user.first = s->first;
-        user.next = s->next;
+        user.written_next = user.next = s->next;
+        user.lost = stream_index::lost(*s);
+        user.bytes = s->bytes;
         user.has_damaged_tail = s->has_damaged_tail;
         keep_loaded();
         return error_code();
@@ -309,6 +417,7 @@ private:
 
     std::optional<error_code> serve_close(log_user& user)
     {
+        leave_place(user);
         auto const* const s = user.failure ? nullptr : index_.find(user.stream);
         auto const written = s && s->in_flight != 0 ? unless_full() : error_code();
         if (!written)
@@ -362,21 +471,30 @@ private:
             },
             on_loop([this](error_code ec, shared_tail_note const& note) {
                 tail_note_ = note;
-                ec ? changed(phase::failed, ec) : recover();
+                ec ? changed(phase::failed, ec) : measure([this] { recover(); });
             }));
     }
 
     void recover()
     {
         index_.begin_recovery(log()->front(), tail_note_.at);
+        // Until the log is repaired, only a scan reaches the records after damage.
+        auto const chain = log_view<World>{*log()}.chain();
+        bool const is_whole = !chain.empty() && chain.back().positions.last + 1 >= log()->next();
         scan(
             log()->front(),
-            [this](position at, stream_batch const& batch, std::size_t size) {
+            [this, is_whole, is_short = new_shared<bool>(true)](
+                position at, stream_batch const& batch, std::size_t size) {
                 index_.recover(at, batch, size);
+                *is_short = *is_short && (!is_whole || index_.live_bytes() <= 2 * index_.slack());
+                if (!*is_short)
+                    return loaded_.clear();
+                auto& records = loaded_[batch.stream];
+                if (!records)
+                    records = new_shared<stream_records>();
+                records->add(batch);
                 if (batch.is_removed)
                     loaded_.erase(batch.stream);
-                else
-                    loaded_[batch.stream].add(batch);
             },
             [] { return true; },
             [this](error_code ec) {
@@ -390,6 +508,7 @@ private:
     void begin_writing()
     {
         is_changing_ = true;
+        finder_ = nullptr;
         world_.file_job(
             [directory = log()->directory(), note = tail_note_](auto& files, error_code& ec) {
                 note.save(files, directory, ec);
@@ -410,6 +529,7 @@ private:
             write_marks();
         auto const was_open = phase_ == phase::open;
         delay_.cancel();
+        next_measurement_.cancel();
         is_changing_ = true;
         log()->close(on_loop([this, was_open](error_code ec) {
                          for (auto* const user : waiting_)
@@ -418,6 +538,9 @@ private:
                          wal_.reset();
                          index_ = stream_index(options_.segment_bytes);
                          loaded_.clear();
+                         finder_ = nullptr;
+                         share_.reset();
+                         planner_ = {};
                          trimmed_before_ = moves_from_ = 0;
                          changed(phase::closed, {});
                      }),
@@ -488,44 +611,6 @@ private:
         log()->replay(from, std::move(v), std::move(ended), executor_);
     }
 
-    /// Reads the records of all members that may open, so that those which follow need no scan.
-    void load()
-    {
-        auto const wanted = new_shared<std::map<stream_id, stream_records>>();
-        auto from = index_.next();
-        for (auto const& [id, s] : index_.streams()) {
-            auto const owner = owners_.find(id);
-            if (s.in_flight == 0 && !loaded_.contains(id) &&
-                (owner == owners_.end() || is_opening(*owner->second))) {
-                wanted->try_emplace(id);
-                from = (std::min)(from, s.extents.front().at);
-            }
-        }
-        scan(
-            from,
-            [wanted](position, stream_batch const& batch, std::size_t) {
-                if (auto const at = wanted->find(batch.stream); at != wanted->end())
-                    at->second.add(batch);
-            },
-            [] { return true; },
-            [this, wanted](error_code ec) {
-                if (!ec)
-                    loaded_.merge(*wanted);
-                for (auto* const user : waiting_)
-                    if (ec && is_opening(*user) && wanted->contains(user->stream)) {
-                        user->failure = ec;
-                        user->detail = "the shared log in '" + log()->directory() +
-                                       "' cannot be read; close all its members and open them "
-                                       "again, which repairs it";
-                    }
-                keep_loaded();
-                step();
-            });
-    }
-    static bool is_opening(log_user const& user)
-    {
-        return user.done && user.wants == request::open;
-    }
     void keep_loaded() { loaded_until_ = index_.bytes() + index_.slack(); }
 
     // -- writing
@@ -562,6 +647,8 @@ private:
         auto const before = index_.bytes();
         for (; count != 0; --count) {
             auto const a = index_.on_stored();
+            if (a.count != 0)
+                planner_.on_appended(a.stream, a.bytes);
             auto const owner = owners_.find(a.stream);
             // The append of a member that is gone concerns nobody.
             if (a.count == 0 || owner == owners_.end() || owner->second->listener.expired())
@@ -572,7 +659,11 @@ private:
                 appended_.push_back(a.stream);
             }
             stored.last = a.at + a.count - 1;
+            owner->second->written_next = a.at + a.count;
+            owner->second->written_bytes += a.bytes;
         }
+        index_.on_sealed();
+        ask_for_snapshots();
         throttle_.on_stored(index_.bytes() - before, world_.now());
         report_appends();
         step();
@@ -581,12 +672,8 @@ private:
     void report_appends()
     {
         auto const later = throttle_.delay(world_.now());
-        if (throttle_.asks_for_space())
-            world_.file_job([in = log()->directory()](auto& files,
-                                                      error_code&) { return files.free_space(in); },
-                            on_loop([this](error_code, std::uint64_t free) {
-                                throttle_.on_measured(free, world_.now());
-                            }));
+        if (throttle_.asks_for_space() || world_.now() >= measured_at_ + std::chrono::seconds(1))
+            measure_again();
         if (later) {
             if (!delay_.rings_by(*later))
                 delay_.set(*later, on_loop([this] { report_appends(); }));
@@ -601,14 +688,86 @@ private:
             }
     }
 
+    void postponed() override
+    {
+        if (phase_ != phase::open)
+            return;
+        // A new share makes the log try again at once, so this must not follow each attempt.
+        if (world_.now() >= measured_at_ + std::chrono::milliseconds(100))
+            measure_again();
+        use_last_space();
+        for (auto const& [directory, user] : users_)
+            if (auto const listener = user->listener.lock())
+                listener->postponed();
+    }
+
+    // -- the volume
+
+    void measure_again()
+    {
+        if (phase_ == phase::open && !std::exchange(is_measuring_, true))
+            measure([this] {
+                is_measuring_ = false;
+                step();
+            });
+    }
+    void measure(shared_function<void()> const& then)
+    {
+        world_.file_job(
+            [in = log()->directory()](any_files& files, error_code&) {
+                volume found{files.free_space(in)};
+                error_code missing; // The share is only smaller then.
+                for (auto const& e : files.list(in, missing))
+                    found.taken += e.size;
+                return found;
+            },
+            on_loop([this, then](error_code ec, volume const& found) {
+                if (!ec && log())
+                    on_measured(found);
+                then();
+            }));
+    }
+
+    void on_measured(volume const& found)
+    {
+        volume_ = found;
+        measured_at_ = world_.now();
+        auto const segment = options_.segment_bytes == wal_options::segments_that_grow
+                                 ? found.segment_max()
+                                 : options_.segment_bytes;
+        index_.set_segment_bytes(segment);
+        throttle_.on_measured(found.free, std::max<std::uint64_t>(segment / 4, 64U << 10),
+                              measured_at_);
+        // No position divides the records into recent ones and others.
+        saved_snapshots const share{~position{0}, 0, found.reserve(planner_.largest_state()),
+                                    segment};
+        if (std::exchange(share_, share) != share)
+            log()->share_volume(share);
+        ask_for_snapshots();
+        if (!on_volume_)
+            return;
+        on_volume_(found);
+        // Others may have filled the volume only for a moment, and an idle log would not notice.
+        if (found.memory_max() < volume().memory_max() && !next_measurement_.is_set())
+            this->set(next_measurement_, std::chrono::seconds(5), [this] { measure_again(); });
+    }
+
     // -- freeing space
+
+    void ask_for_snapshots()
+    {
+        while (auto const id = planner_.take_next(volume_))
+            tell(id, shared_log_news::needs_snapshot);
+    }
 
     void tidy()
     {
         if (index_.take_marks_due(false))
             write_marks();
-        if (index_.bytes() > loaded_until_)
+        if (index_.bytes() > loaded_until_) {
             loaded_.clear();
+            finder_ = nullptr;
+        }
         // A log that was opened on a full disk may hold copies that are not durable yet.
         if (auto const needed = index_.first_needed();
             needed > trimmed_before_ && log()->durable() + 1 >= index_.next()) {
@@ -645,13 +804,13 @@ private:
                 step();
             });
     }
-    /// A scan cannot pass damage, even in a dead record. Open members have their entries in memory.
+    /// A scan cannot pass damage, even in a dead record.
     void ask_for_rewrites(position last)
     {
         for (auto const& [id, user] : owners_)
             if (auto const* const s = index_.find(id);
-                s && !s->extents.empty() && s->extents.front().at <= last && user->on_unreadable)
-                run_on(executor_, [ask = user->on_unreadable] { ask(); });
+                s && !s->extents.empty() && s->extents.front().at <= last)
+                tell(id, shared_log_news::cannot_read);
     }
     void pause_moves() { moves_from_ = index_.bytes() + index_.slack(); }
 
@@ -683,6 +842,7 @@ private:
     static constexpr std::size_t encoded_bytes_kept = std::size_t{8} << 20;
 
     wal_options options_;
+    shared_function<void(volume const&)> on_volume_;
     std::optional<basic_wal<World>> wal_;
     phase phase_ = phase::closed;
     bool is_changing_ = false; ///< The log is on its way to another phase.
@@ -691,7 +851,15 @@ private:
     stream_index index_{options_.segment_bytes};
     std::vector<std::byte> encoded_; ///< Keeps its memory from one write to the next.
 
-    write_throttle throttle_{std::max<std::uint64_t>(options_.segment_bytes / 4, 64U << 10)};
+    volume volume_;
+    time_point measured_at_{};
+    bool is_measuring_ = false;
+    alarm<World> next_measurement_{world_};
+    std::optional<saved_snapshots> share_; ///< As the log has it.
+    save_planner planner_;
+    save_places places_;
+
+    write_throttle throttle_;
     std::vector<stream_id> appended_; ///< Their owners have yet to hear of log_user::stored.
     alarm<World> delay_{world_};
 
@@ -700,8 +868,10 @@ private:
     fifo<log_user*> waiting_; ///< The users with a request.
     bool is_posted_ = false;  ///< A step is.
 
-    std::map<stream_id, stream_records> loaded_; ///< For members that have yet to open.
-    std::uint64_t loaded_until_ = 0; ///< They are dropped when the log has grown so far.
+    id_map<stream_id, std::shared_ptr<stream_records>> loaded_; ///< Until their members append.
+    std::shared_ptr<record_finder> finder_;
+    std::uint64_t loaded_until_ = 0; ///< These two are dropped when the log has grown so far.
+    fifo<shared_function<void()>> later_reads_;
     bool is_scanning_ = false;
     bool is_scan_in_the_way_ = false; ///< A request waits for its end.
     position trimmed_before_ = 0;

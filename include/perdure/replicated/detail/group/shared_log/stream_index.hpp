@@ -18,6 +18,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -51,7 +52,8 @@ public:
         position at;          ///< In the shared log.
         position end;         ///< In the stream: after its last record. 0 for a mark.
         std::uint64_t offset; ///< The bytes that the log had before it.
-        std::uint64_t size;
+        std::uint32_t size;
+        std::uint32_t count; ///< Of the stream's records.
     };
     struct stream {
         // As of the last record that was submitted.
@@ -62,12 +64,15 @@ public:
         // As of the last record on disk.
         position stored_first = 1;
         std::deque<extent> extents; ///< In the order of the log.
+        std::uint64_t bytes = 0;    ///< Of the extents.
+        std::uint64_t changes = 0;  ///< It grows when records are moved or trimmed.
     };
     /// Records of a member that have reached the disk. Empty for marks and copies.
     struct stored_append {
         stream_id stream;
         position at;
         std::size_t count;
+        std::uint64_t bytes;
     };
 
     explicit stream_index(std::uint64_t segment_bytes) : slack_(2 * segment_bytes) {}
@@ -83,6 +88,43 @@ public:
     std::uint64_t bytes() const noexcept { return bytes_; }
     /// The dead bytes that the log may hold in any case.
     std::uint64_t slack() const noexcept { return slack_; }
+    void set_segment_bytes(std::uint64_t bytes) noexcept { slack_ = 2 * bytes; }
+    std::uint64_t live_bytes() const noexcept { return live_bytes_; }
+
+    // -- reading. Each is linear in the stream's records, or sorts them.
+
+    /// The stream's appends that end after `from`, in the order of the stream.
+    static std::vector<extent> appends_from(stream const& s, position from)
+    {
+        std::vector<extent> found;
+        for (auto const& e : s.extents)
+            if (e.end > from)
+                found.push_back(e);
+        if (!std::ranges::is_sorted(found, {}, &extent::end)) // Some were moved.
+            std::ranges::sort(found, {}, &extent::end);
+        return found;
+    }
+    static std::uint64_t bytes_from(stream const& s, position from)
+    {
+        std::uint64_t bytes = 0;
+        for (auto const& e : s.extents)
+            bytes += e.end > from ? e.size : 0;
+        return bytes;
+    }
+    /// The stream's positions that have no record.
+    static std::vector<position_range> lost(stream const& s)
+    {
+        std::vector<position_range> gaps;
+        auto first = s.first;
+        for (auto const& e : appends_from(s, first)) {
+            if (first < e.end - e.count)
+                gaps.push_back({first, e.end - e.count - 1});
+            first = e.end;
+        }
+        if (first < s.next)
+            gaps.push_back({first, s.next - 1});
+        return gaps;
+    }
 
     // -- opening
 
@@ -161,7 +203,7 @@ public:
         ++s.in_flight;
         if (batch.is_removed)
             drop_superseded(s, batch);
-        size += wal_format::frame_bytes;
+        size = wal_format::frame_bytes + wal_format::padded(size);
         if (batch.replaces != 0)
             moving_bytes_ += size;
         else if (!batch.is_mark())
@@ -183,13 +225,17 @@ public:
         if (batch.is_removed) {
             streams_.erase(batch.stream);
         } else {
-            s.extents.push_back({next_, batch.end(), bytes_, size});
+            s.extents.push_back(
+                {next_, batch.end(), bytes_, static_cast<std::uint32_t>(size), batch.count});
+            s.bytes += size;
             live_bytes_ += size;
         }
         ++next_;
         bytes_ += size;
-        return {batch.stream, batch.at, batch.replaces == 0 ? batch.count : 0};
+        return {batch.stream, batch.at, batch.replaces == 0 ? batch.count : 0, size};
     }
+    /// The log has sealed a group of records.
+    void on_sealed() noexcept { bytes_ += wal_format::frame_bytes + wal_format::seal_bytes; }
     /// The position in the log of the oldest record in flight.
     position next() const noexcept { return next_; }
     std::size_t in_flight() const noexcept { return in_flight_.size(); }
@@ -227,7 +273,10 @@ public:
         return range;
     }
     /// Whether so many copies wait for the disk that no more should be made.
-    bool is_congested() const noexcept { return moving_bytes_ >= moving_bytes_max; }
+    bool is_congested() const noexcept
+    {
+        return moving_bytes_ >= (std::min)(moving_bytes_max, slack_ / 2);
+    }
 
     /// The number of the first invariant that does not hold, or 0. Linear in the needed records.
     int check_invariants() const
@@ -267,12 +316,12 @@ private:
     {
         auto& all = s.extents;
         if (!all.empty() && all.back().end == 0) {
-            release(all.back());
+            release(s, all.back());
             all.pop_back();
         }
         if (by.replaces != 0)
             if (auto const original = locate(s, by.replaces); original != all.end()) {
-                release(*original);
+                release(s, *original);
                 all.erase(original);
             }
         if (by.first == s.stored_first && !by.is_removed)
@@ -281,14 +330,16 @@ private:
         auto const is_dead = [&](extent const& e) { return by.is_removed || e.end <= by.first; };
         for (auto const& e : all)
             if (is_dead(e))
-                release(e);
+                release(s, e);
         std::erase_if(all, is_dead);
     }
 
-    void release(extent const& e)
+    void release(stream& s, extent const& e)
     {
         BOOST_ASSERT(live_bytes_ >= e.size);
         live_bytes_ -= e.size;
+        s.bytes -= e.size;
+        s.changes += e.end != 0 ? 1 : 0;
         if (oldest_ && oldest_->at == e.at)
             oldest_.reset();
     }
@@ -300,7 +351,7 @@ private:
             for (auto const& [id, s] : streams_)
                 if (!s.extents.empty() && (!oldest_ || s.extents.front().at < oldest_->at))
                     oldest_ = s.extents.front();
-        return oldest_.value_or(extent{next_, 0, bytes_, 0});
+        return oldest_.value_or(extent{next_, 0, bytes_, 0, 0});
     }
 
     std::uint64_t slack_;

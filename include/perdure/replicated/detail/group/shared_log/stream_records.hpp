@@ -29,30 +29,27 @@ public:
 
     bool empty() const noexcept { return batches_.empty(); }
 
-    /// The positions from `first` to before `next` that have no record.
-    std::vector<position_range> lost(position first, position next) const
+    /// Calls `f(position, bytes)` for the records of the batch that has `from`, or of the next one.
+    /// Returns the position after that batch; 0 if there is none.
+    template <class F>
+    position visit(position from, F const& f) const
     {
-        std::vector<position_range> gaps;
-        for (auto const& [end, b] : batches_) {
-            if (first < b.at)
-                gaps.push_back({first, b.at - 1});
-            first = end;
-        }
-        if (first < next)
-            gaps.push_back({first, next - 1});
-        return gaps;
+        auto const found = batches_.upper_bound(from);
+        if (found == batches_.end())
+            return 0;
+        byte_reader in(found->second.records);
+        for (auto at = found->second.at; at != found->first; ++at)
+            f(at, in.sized_bytes(in.remaining()));
+        return found->first;
     }
 
-    /// Removes the oldest batch, and calls `f(position, bytes)` for its records. Returns its size.
+    /// The same for the oldest batch, which it removes first.
     template <class F>
-    std::size_t take_oldest(F const& f)
+    void take_oldest(F const& f)
     {
-        auto const oldest = batches_.extract(batches_.begin());
-        auto const& b = oldest.mapped();
-        byte_reader in(b.records);
-        for (auto at = b.at; at != oldest.key(); ++at)
-            f(at, in.sized_bytes(in.remaining()));
-        return b.records.size();
+        stream_records oldest;
+        oldest.batches_.insert(batches_.extract(batches_.begin()));
+        oldest.visit(0, f);
     }
 
 private:

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_WRITE_THROTTLE_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_WRITE_THROTTLE_HPP
 
+#include <perdure/detail/volume.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -16,25 +17,20 @@ namespace perdure::detail {
 
 /* Slows the members of a shared log while their volume runs out (backpressure).
  *
- * A full shared log cannot free itself, because snapshots, moves and trims all write. They need time
- * before that. So members hear of their writes late if these would fill the free space within
- * `fill_time`. No delay is longer than that, so a volume that stays small is only a slow disk to them.
+ * Snapshots, moves and trims all write before they free space, and need time for that. So members
+ * hear of their writes late, by volume::delay_after(). No delay is longer than volume::fill_time, so a
+ * volume that stays small is only a slow disk to them.
  */
 class write_throttle {
 public:
-    /// @param step  It measures the free space after so many bytes. So many also count as free in any
-    ///              case, because the log has allocated the rest of its segment.
-    explicit write_throttle(std::uint64_t step) : step_(step) {}
-
     /// The log has stored so many more bytes. They delay the later ones.
     void on_stored(std::uint64_t bytes, time_point now)
     {
         unmeasured_ += bytes;
         free_ -= (std::min)(free_ - step_, bytes);
         due_ = due_.value_or(ready_at_);
-        auto const share = (std::min)(static_cast<double>(bytes) / static_cast<double>(free_), 1.0);
-        ready_at_ =
-            (std::min)((std::max)(ready_at_, now) + scaled(fill_time, share), now + fill_time);
+        ready_at_ = (std::min)((std::max)(ready_at_, now) + volume{free_}.delay_after(bytes),
+                               now + volume::fill_time);
     }
 
     /// When to ask again; nothing if the members may hear of all writes now.
@@ -45,17 +41,14 @@ public:
         return due_ ? std::optional((std::min)(*due_, now + check_interval)) : std::nullopt;
     }
 
-    /// Whether the caller must measure now, for on_measured(). During a delay, space may return.
-    bool asks_for_space() noexcept
+    /// Whether its estimate needs a measurement. During a delay, space may return.
+    bool asks_for_space() const noexcept { return unmeasured_ >= step_ || due_; }
+    /// @param step  It asks again after so many bytes. So many also count as free in any case,
+    ///              because the log has allocated the rest of its segment.
+    void on_measured(std::uint64_t free, std::uint64_t step, time_point now)
     {
-        if (is_measuring_ || (unmeasured_ < step_ && !due_))
-            return false;
         unmeasured_ = 0;
-        return is_measuring_ = true;
-    }
-    void on_measured(std::uint64_t free, time_point now)
-    {
-        is_measuring_ = false;
+        step_ = step;
         auto const before = std::exchange(free_, (std::max)(free, step_));
         auto const shorten = [&](time_point& at) {
             if (at > now && free_ > before)
@@ -70,7 +63,6 @@ public:
 private:
     using duration = std::chrono::nanoseconds;
 
-    static constexpr std::chrono::seconds fill_time{4};
     static constexpr std::chrono::milliseconds check_interval{100};
 
     static duration scaled(duration d, double factor)
@@ -78,12 +70,11 @@ private:
         return std::chrono::duration_cast<duration>(d * factor);
     }
 
-    std::uint64_t step_;
+    std::uint64_t step_ = 0;
     std::uint64_t free_ = ~std::uint64_t{0}; ///< An estimate; at least step_.
     std::uint64_t unmeasured_ = 0;
     time_point ready_at_ = (time_point::min)(); ///< The earlier writes delay the next until then.
     std::optional<time_point> due_;             ///< Of the oldest write that is delayed.
-    bool is_measuring_ = false;
 };
 
 } // namespace perdure::detail

@@ -1,0 +1,1 @@
+perdure_benchmark(growing_state PARTS sharded simulation)

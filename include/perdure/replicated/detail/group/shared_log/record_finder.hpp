@@ -1,0 +1,169 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_RECORD_FINDER_HPP
+#define PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_RECORD_FINDER_HPP
+
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/error.hpp>
+#include <perdure/wal/detail/format/chain.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
+#include <perdure/wal/detail/format/segment_scanner.hpp>
+#include <perdure/wal/position.hpp>
+#include <perdure/world/detail/any_files.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Reads single records of a log, so that a member need not read those of the other groups.
+ *
+ * It walks over the frame headers of a segment once, for all members, and remembers where the frames
+ * are. It then reads and verifies only the wanted ones. A packed frame has all records of one sync.
+ *
+ * Only file jobs use this object, and they take turns.
+ */
+class record_finder {
+public:
+    using bytes = std::span<std::byte const>;
+
+    record_finder(std::string directory, log_packing packing)
+        : directory_(std::move(directory)), unpacker_(std::move(packing))
+    {
+    }
+
+    /// Visits the first records of `wanted`, and returns their number. It stops early, even before
+    /// the first, so that the log's writes do not wait long.
+    /// @param ec  acknowledged_data_lost, or the system's
+    std::size_t read(any_files& files, std::span<chain_segment const> chain,
+                     std::span<position const> wanted, shared_function<void(bytes)> const& visit,
+                     error_code& ec)
+    {
+        if (!chain.empty())
+            segments_.erase(segments_.begin(), segments_.lower_bound(chain[0].header.sequence));
+        window in{{files, directory_}};
+        std::size_t done = 0;
+        while (done != wanted.size() && !ec && in.bytes_read < bytes_a_job) {
+            auto const segment = std::ranges::partition_point(
+                chain, [&](auto const& s) { return s.positions.last < wanted[done]; });
+            if (segment == chain.end())
+                ec = errc::acknowledged_data_lost;
+            else if (auto const offset = locate(in, *segment, wanted[done], ec))
+                done += read_frame(in, *segment, *offset, wanted.subspan(done), visit, ec);
+        }
+        return done;
+    }
+
+private:
+    static constexpr std::uint64_t bytes_a_job = 16U << 20;
+    static constexpr std::size_t walk_bytes = 64U << 10, read_bytes = 8U << 10;
+
+    struct frame {
+        position last; ///< Of its records.
+        std::uint64_t offset;
+    };
+    struct segment_frames {
+        std::vector<frame> all;
+        std::uint64_t walked = wal_format::page_bytes;
+    };
+
+    struct window {
+        directory_source<any_files> source;
+        std::vector<std::byte> buffer{};
+        std::uint64_t sequence = 0, offset = 0, bytes_read = 0;
+
+        /// Reads at least `ahead` bytes, unless it has the wanted ones. Empty after an error.
+        bytes get(chain_segment const& s, std::uint64_t at, std::size_t size, std::size_t ahead,
+                  error_code& ec)
+        {
+            if (sequence != s.header.sequence || at < offset ||
+                at + size > offset + buffer.size()) {
+                buffer.resize(static_cast<std::size_t>(std::min<std::uint64_t>(
+                    (std::max)(size, ahead), s.used_bytes - (std::min)(s.used_bytes, at))));
+                sequence = s.header.sequence;
+                offset = at;
+                buffer.resize(source.read(sequence, at, buffer, ec));
+                bytes_read += buffer.size();
+            }
+            if (!ec && at + size > offset + buffer.size())
+                ec = errc::acknowledged_data_lost;
+            return ec ? bytes()
+                      : bytes(buffer).subspan(static_cast<std::size_t>(at - offset), size);
+        }
+
+        wal_format::frame_header header_at(chain_segment const& s, std::uint64_t at,
+                                           std::size_t ahead, error_code& ec)
+        {
+            auto const found = get(s, at, wal_format::frame_bytes, ahead, ec);
+            auto const h = ec ? std::nullopt : wal_format::decode_frame(found.data());
+            if (!ec && (!h || h->epoch != s.header.epoch()))
+                ec = errc::acknowledged_data_lost;
+            return h.value_or(wal_format::frame_header());
+        }
+    };
+
+    /// The offset of the frame with that record. Nothing if this job has not got that far.
+    std::optional<std::uint64_t> locate(window& in, chain_segment const& s, position at,
+                                        error_code& ec)
+    {
+        using wal_format::frame_type;
+        auto& known = segments_[s.header.sequence];
+        while (known.all.empty() || known.all.back().last < at) {
+            auto const h = in.header_at(s, known.walked, walk_bytes, ec);
+            if (ec || in.bytes_read >= bytes_a_job)
+                return std::nullopt;
+            if (h.type == frame_type::record || h.type == frame_type::packed)
+                known.all.push_back({h.at, known.walked});
+            known.walked += h.frame_size();
+        }
+        return std::ranges::lower_bound(known.all, at, {}, &frame::last)->offset;
+    }
+
+    /// Returns how many of `wanted` the frame has, which is at least one unless it fails.
+    std::size_t read_frame(window& in, chain_segment const& s, std::uint64_t offset,
+                           std::span<position const> wanted,
+                           shared_function<void(bytes)> const& visit, error_code& ec)
+    {
+        auto const h = in.header_at(s, offset, read_bytes, ec);
+        auto const payload =
+            ec ? bytes() : in.get(s, offset + wal_format::frame_bytes, h.size, read_bytes, ec);
+        std::size_t count = 0;
+        auto const take = [&](position at, bytes record) {
+            if (count != wanted.size() && wanted[count] == at) {
+                visit(record);
+                ++count;
+            }
+        };
+        if (!ec && wal_format::payload_checksum(s.header.checksum, payload) == h.checksum) {
+            unpacker_.forget();
+            if (h.type != wal_format::frame_type::packed) {
+                // Only a holder of the key can add a record.
+                if (s.header.encryption == wal_format::encryption_kind::none)
+                    take(h.at, payload);
+            } else if (auto const records = unpacker_.unpack(s.header, payload); !records.empty()) {
+                for_each_unpacked(load_little<std::uint64_t>(payload.data()), records, take);
+            }
+        }
+        if (!ec && count == 0)
+            ec = errc::acknowledged_data_lost;
+        return count;
+    }
+
+    std::string directory_;
+    group_unpacker unpacker_;
+    std::map<std::uint64_t, segment_frames> segments_; ///< By their sequence.
+};
+
+} // namespace perdure::detail
+
+#endif
