@@ -239,8 +239,8 @@ template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticke
                        &read_queue::last_shared_ticket_, &read_queue::first_shared_round_,
                        &read_queue::shared_round_, &read_queue::responses_>;
 using lr = detail::log_retention;
-template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::readable_,
-                       &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
+template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::overdue_until_,
+                       &lr::readable_, &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::next_source_,
                        &cu::supplied_ticks_, &cu::streamer_, &cu::streamed_ticks_,
