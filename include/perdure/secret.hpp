@@ -28,7 +28,8 @@ namespace perdure {
  *  @param file  has 32 to 4096 random bytes, raw or as text. Line breaks at its end make no
  *               difference. Do not use a password, because anybody who sees a connection can test
  *               guesses. The file is read only now, and from the real disk even in a simulated World.
- *  @throws std::invalid_argument that names the file, if it cannot be read or has another size.
+ *  @throws std::invalid_argument if the file cannot be read, has another size, or has only zeros.
+ *          It names only a file that exists, because `file` may be the secret itself by mistake.
  */
 PERDURE_SECRET_DECL std::shared_ptr<stream_security const> secret(std::string const& file);
 
@@ -82,7 +83,7 @@ PERDURE_SECRET_DECL std::shared_ptr<stream_security const> secret(std::string co
 PERDURE_SECRET_DECL std::shared_ptr<stream_security const>
 changing_secret(std::string const& previous_file, std::string const& new_file, secret_step step)
 {
-    detail::secret_keys previous(detail::read_secret(previous_file));
+    detail::secret_keys previous(detail::read_secret(previous_file, "previous secret"));
     detail::secret_keys next(detail::read_secret(new_file));
     if (previous.identity == next.identity)
         throw std::invalid_argument("the new secret '" + new_file + "' equals the previous one, '" +

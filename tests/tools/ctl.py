@@ -102,7 +102,7 @@ def wrong_usage():
     expect("restore a b --time noon", 64, "must be a time")
     expect("restore a b --log-keys 1=absent", 64, "must be a readable file")
     expect("--at 127.0.0.1:1 status --certificate c --key k --authorities a", 64, "not both", PERDURE_SECRET_FILE="s")
-    expect("--at 127.0.0.1:1 status --secret absent", 3, "the secret 'absent' cannot be read")
+    expect("--at 127.0.0.1:1 status --secret absent", 3, "the secret's file cannot be read")
     expect("status --time 5", 64, "only restore")
     expect("restore a b --position 0", 64, "from 1 to")
     for place in ("s3:/backups/monday", "s3:backups", "S3://backups/monday", "gs://backups/monday"):

@@ -164,7 +164,8 @@ TEST_CASE("secret: a peer gets in exactly if the other side accepts the secret t
                       (caller.accepts.size() == 2 && caller.uses != 'b'));
                 continue;
             }
-            std::string const another = "it uses another secret, or certificates";
+            std::string const another = "it uses another secret, or certificates (a copy with "
+                                        "other line ends is another secret)";
             std::string const none = "it uses no secret";
             std::string const one = "it uses a secret or certificates, and this side uses neither";
             bool const is_called_plain = called.accepts == "-",
@@ -310,7 +311,12 @@ TEST_CASE("secret: a bad file is refused by name, and a final line break makes n
                           Catch::StartsWith("the secret '" + file + "' " + why) &&
                               Catch::Contains("openssl rand -hex 32"));
     };
-    refuses(files / "missing", "cannot be read (No such file");
+    CHECK_THROWS_WITH(perdure::secret(example),
+                      Catch::StartsWith("the secret's file cannot be read (No such file") &&
+                          !Catch::Contains(example));
+    CHECK_THROWS_WITH(perdure::changing_secret(example, files.with(example), secret_step::use_new),
+                      Catch::StartsWith("the previous secret's file") && !Catch::Contains(example));
+    refuses(files.with(std::string(65, '\0')), "has only zeros");
     refuses("", "cannot be read");
     refuses(files.path(), "is a directory");
     auto const huge = files.with("");

@@ -219,7 +219,7 @@ def check_silent_bank(shop: Shop, program: str) -> None:
 def check_wrong_settings(shop: Shop, program: str) -> None:
     for name, value, message in [("ORDERS_JOINS", "12x", "ORDERS_JOINS is '12x'"), ("ORDERS_JOINS", "9" * 20, "from 1 to"),
                                  ("ORDERS_HISTORY", "0", "ORDERS_HISTORY is '0'"), ("ORDERS_TLS", f"{shop.work}/none", "/none/"),
-                                 ("ORDERS_SECRET", f"{shop.work}/none", "/none' cannot be read"),
+                                 ("ORDERS_SECRET", f"{shop.work}/none", "the secret's file cannot be read"),
                                  ("ORDERS_BACKUP", "s3:/b/p", "s3://BUCKET/PREFIX"), ("ORDERS_BACKUP", "s3://", "BUCKET")]:
         s3 = {"ORDERS_BACKUP": "s3://b/p", "AWS_ENDPOINT_URL": f"http://{HOST}:9000", "AWS_ACCESS_KEY_ID": "a",
               "AWS_SECRET_ACCESS_KEY": "b"}

@@ -41,14 +41,18 @@ inline void require_openssl(bool succeeded, char const* task)
 }
 
 /// The bytes of a secret's file, without line breaks at the end.
-/// @throws std::invalid_argument that names the file.
-inline std::string read_secret(std::string const& file)
+/// @throws std::invalid_argument that names the file, if there is one.
+inline std::string read_secret(std::string const& file, std::string const& role = "secret")
 {
     constexpr std::size_t bytes_min = 32, bytes_max = 4096;
-    auto const refusal = [&file](std::string const& why) {
-        return std::invalid_argument("the secret '" + file + "' " + why +
-                                     "; copy your service's secret there, or make its first one: "
-                                     "(umask 077; openssl rand -hex 32 > FILE)");
+    auto const refusal = [&](std::string const& why) {
+        std::error_code unknown;
+        bool const is_name = file.empty() || std::filesystem::exists(file, unknown);
+        return std::invalid_argument(
+            "the " + role + (is_name ? " '" + file + "' " : "'s file ") + why +
+            (is_name ? "" : ", and its name is not shown, because it may be the secret itself") +
+            "; copy your service's secret there, or make its first one: "
+            "(umask 077; openssl rand -hex 32 > FILE)");
     };
     if (std::error_code unknown; std::filesystem::is_directory(file, unknown))
         throw refusal("is a directory");
@@ -67,6 +71,8 @@ inline std::string read_secret(std::string const& file)
         throw refusal("has more than " + std::to_string(bytes_max) + " bytes");
     if (bytes.empty())
         throw refusal("is empty");
+    if (bytes.find_first_not_of('\0') == bytes.npos) // A crash can leave such a file.
+        throw refusal("has only zeros");
     // In random bytes, a line break at the end is chance, and counts.
     bool const is_text = std::ranges::all_of(bytes, [](char c) { return c >= ' ' && c <= '~'; });
     if (auto const size = is_text ? bytes.size() : stored; size < bytes_min)

@@ -93,7 +93,9 @@ public:
     }
     char const* refusal(bool is_plain) const override
     {
-        return is_plain ? "it uses no secret" : "it uses another secret, or certificates";
+        return is_plain ? "it uses no secret"
+                        : "it uses another secret, or certificates (a copy with other line ends is "
+                          "another secret)";
     }
     bool dials_plain() const override { return !previous_ && step_ == secret_step::accept_new; }
     bool accepts_plain() const override { return !previous_ && step_.has_value(); }
