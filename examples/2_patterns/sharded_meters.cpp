@@ -1,13 +1,15 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A metering service. `sharded_meters NODE HOST...` runs node NODE, from 1, of those on these hosts.
-// On several machines, put the name of a secret's file into METERS_SECRET. Node 1 answers lines at
-// port 6601 of loopback: `record ID TENANT UNITS`, `total TENANT` and `tenants`. perdure-ctl adds and
-// drains nodes at port 7601.
+// A metering service. `sharded_meters 1 127.0.0.1:760# 127.0.0.1:660#` runs node 1, and `#` stands for
+// a node's id. Nodes 1 to 3 found the cluster, and later ones add themselves. The first address is for
+// nodes and perdure-ctl. The second answers the lines `record ID TENANT UNITS`, `total TENANT` and
+// `tenants`, and HTTP requests for /livez, /readyz and /metrics. On several machines, put the name of a
+// secret's file into METERS_SECRET. sharded_meters/ has the files for Kubernetes and Prometheus.
 
 #include <perdure/secret.hpp>
 #include <perdure/sharded.hpp>
+#include <perdure/sharded/metrics.hpp>
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
@@ -22,8 +24,10 @@
 #include <cstdlib>
 #include <iostream>
 #include <map>
+#include <set>
 #include <sstream>
-#include <utility>
+#include <stdexcept>
+#include <string>
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
@@ -74,21 +78,45 @@ try {
     co_return "error: " + e.code().message(); // Repeat a record with the same ID, on any node.
 }
 
+std::string answer_http(service const& meters, std::string const& request)
+{
+    std::ostringstream body;
+    bool is_good = request.starts_with("GET /livez ");
+    if (request.starts_with("GET /readyz ")) {
+        is_good = meters.status().ready;
+    } else if (request.starts_with("GET /metrics ")) {
+        perdure::write_metrics(body, perdure::with_name("meters", meters));
+        is_good = true;
+    }
+    return std::string("HTTP/1.0 ") + (is_good ? "200 OK" : "503 Service Unavailable") +
+           "\r\nContent-Type: text/plain; version=0.0.4\r\n\r\n" + body.str();
+}
+
 asio::awaitable<void> serve(service& meters, tcp::socket client)
 {
     for (std::string input;;) {
         auto const size = co_await asio::async_read_until(client, asio::dynamic_buffer(input, 4096),
                                                           '\n', asio::use_awaitable);
+        if (input.starts_with("GET ")) {
+            co_await asio::async_read_until(client, asio::dynamic_buffer(input, 4096), "\r\n\r\n",
+                                            asio::use_awaitable);
+            auto const page = answer_http(meters, input);
+            co_await asio::async_write(client, asio::buffer(page), asio::use_awaitable);
+            co_return;
+        }
         auto const reply = co_await answer(meters, input.substr(0, size)) + '\n';
         input.erase(0, size);
         co_await asio::async_write(client, asio::buffer(reply), asio::use_awaitable);
     }
 }
 
-asio::awaitable<void> run(asio::io_context& io, service& meters, unsigned self)
+asio::awaitable<void> run(asio::io_context& io, service& meters, std::string address)
 {
     co_await meters.async_open();
-    tcp::acceptor port(io, {asio::ip::address_v4::loopback(), asio::ip::port_type(6600 + self)});
+    auto const colon = address.rfind(':');
+    tcp::acceptor port(
+        io,
+        *tcp::resolver(io).resolve(address.substr(0, colon), address.substr(colon + 1)).begin());
     asio::signal_set signals(io, SIGINT, SIGTERM);
     signals.async_wait([&port](perdure::error_code ec, int) { ec ? void() : port.close(); });
     while (port.is_open()) {
@@ -100,23 +128,32 @@ asio::awaitable<void> run(asio::io_context& io, service& meters, unsigned self)
     io.stop();
 }
 
+std::string address_of(unsigned id, std::string pattern)
+{
+    auto const at = pattern.find('#');
+    return at == pattern.npos ? pattern : pattern.replace(at, 1, std::to_string(id));
+}
+
 int main(int argc, char** argv)
 try {
-    auto const self = static_cast<unsigned>(argc < 3 ? 0 : std::strtoul(argv[1], nullptr, 10));
+    if (argc != 4)
+        throw std::invalid_argument("give three arguments");
+    auto const self = static_cast<unsigned>(std::stoul(argv[1]));
     perdure::sharded_options options{.directory = "meters-" + std::to_string(self), .self = self};
-    for (unsigned id = 1; std::cmp_less(id + 1, argc); ++id)
-        options.nodes.push_back({id, argv[id + 1] + (':' + std::to_string(7600 + id))});
+    for (auto const id : std::set{1U, 2U, 3U, self})
+        options.nodes.push_back({id, address_of(id, argv[2])});
+    options.adds_itself = true;
     if (auto const* const file = std::getenv("METERS_SECRET"))
         options.network.security = perdure::secret(file);
     options.remote_admin = true;
     asio::io_context io;
     service meters(io, options);
-    asio::co_spawn(io, run(io, meters, self), [](std::exception_ptr const& e) {
+    asio::co_spawn(io, run(io, meters, address_of(self, argv[3])), [](std::exception_ptr const& e) {
         if (e)
             std::rethrow_exception(e);
     });
     io.run();
 } catch (std::exception const& e) {
-    std::cerr << "sharded_meters NODE HOST...: " << e.what() << '\n';
+    std::cerr << "sharded_meters ID NODE_ADDRESS CALL_ADDRESS: " << e.what() << '\n';
     return 1;
 }

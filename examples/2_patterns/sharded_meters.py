@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""sharded_meters.py METERS CTL: three nodes become five and three again, while callers record and a node is killed."""
+"""sharded_meters.py METERS CTL: scales the service from three nodes to five, three and four, as sharded_meters/kubernetes.yaml would.
+
+Callers record meanwhile, and nodes are killed. A script stands in for kubectl.
+"""
 
 import collections
 import contextlib
@@ -16,15 +19,48 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 
 meters, ctl = (os.path.abspath(path) for path in sys.argv[1:3])
+hook = pathlib.Path(__file__).resolve().parent / "sharded_meters/drain_on_scale_in.sh"
 nodes: dict[int, subprocess.Popen[bytes]] = {}
 recorded: collections.Counter[str] = collections.Counter()
 stop = threading.Event()
 
 
 def start(node: int) -> None:
-    nodes[node] = subprocess.Popen([meters, str(node), *["127.0.0.1"] * max(node, 3)])
+    with open("output", "a") as output:
+        nodes[node] = subprocess.Popen([meters, str(node), "127.0.0.1:760#", "127.0.0.1:660#"], stderr=output)
+
+
+def kill(node: int) -> None:
+    nodes[node].kill()
+    nodes[node].wait()
+
+
+def terminate(node: int, replicas: int) -> None:
+    subprocess.run([hook], env=os.environ | {"SELF": str(node), "REPLICAS": str(replicas)}, check=True, timeout=200)
+    nodes[node].terminate()
+    assert nodes[node].wait() == 0
+
+
+def get(node: int, path: str) -> str:
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", 6600 + node), timeout=30) as s:
+        s.sendall(f"GET {path} HTTP/1.1\r\nHost: meters\r\n\r\n".encode())
+        return s.makefile().read()
+    return ""
+
+
+def is_ready(node: int) -> bool:
+    return get(node, "/readyz").startswith("HTTP/1.0 200")
+
+
+def wait_until(holds: Callable[[], bool]) -> None:
+    for _ in range(400):
+        if holds():
+            return
+        time.sleep(0.5)
+    raise TimeoutError(operate("status"))
 
 
 def ask(line: str, first: int) -> int:
@@ -39,7 +75,7 @@ def ask(line: str, first: int) -> int:
 
 def keep_recording() -> None:
     for number in itertools.count():
-        if stop.wait(0.005):
+        if stop.wait(0.02):
             return
         tenant = f"tenant-{number % 200}"
         recorded[tenant] += 1
@@ -47,55 +83,71 @@ def keep_recording() -> None:
 
 
 def operate(*words: str, expected: int = 0) -> str:
-    done = subprocess.run([ctl, "--at", "127.0.0.1:7603,127.0.0.1:7604", *words], capture_output=True, text=True, timeout=200)
+    done = subprocess.run([ctl, *words], capture_output=True, text=True, timeout=200)
     assert done.returncode == expected, (words, done.returncode, done.stdout, done.stderr)
     return done.stdout + done.stderr
 
 
-def wait_until_placed() -> list[int]:
-    """Returns the copies of each node."""
-    for _ in range(1000):
+def wait_for_copies(*copies: int) -> None:
+    def are_placed() -> bool:
         status = json.loads(operate("status", "--json"))
-        if status["misplaced"] == 0:
-            return [node["copies"] for node in status["nodes"]]
-        time.sleep(0.2)
-    raise TimeoutError(status)
+        return status["health"] == "healthy" and status["misplaced"] == 0 and sorted(n["copies"] for n in status["nodes"]) == list(copies)
+
+    wait_until(are_placed)
 
 
 def main() -> None:
     pathlib.Path("secret").write_text(secrets.token_hex(32))
     os.chmod("secret", 0o600)
-    os.environ.update(METERS_SECRET="secret", PERDURE_SECRET_FILE="secret")
+    pathlib.Path("kubectl").write_text('#!/bin/sh\necho "$REPLICAS"\n')
+    os.chmod("kubectl", 0o700)
+    os.environ.update(METERS_SECRET="secret", PERDURE_SECRET_FILE="secret", PERDURE_CTL_AT="127.0.0.1:7601,127.0.0.1:7603",
+                      PATH=os.pathsep.join([os.getcwd(), os.path.dirname(ctl), os.environ["PATH"]]))
     for node in (1, 2, 3):
         start(node)
-    assert ask("total nobody", 0) == 0
+    wait_until(lambda: all(is_ready(node) for node in (1, 2, 3)))
     caller = threading.Thread(target=keep_recording, daemon=True)
     caller.start()
-    assert wait_until_placed() == [64, 64, 64]
+    wait_for_copies(64, 64, 64)
+    assert isinstance(json.loads(operate("health", "--json"))["identity"], str)
     assert "too few nodes" in operate("node", "drain", "1", expected=1)
-    for node in (4, 5):
-        start(node)
-        operate("node", "add", str(node), f"127.0.0.1:760{node}")
+    assert "never had" in operate("node", "drain", "9", expected=1)
+
+    start(4)
+    start(5)
     time.sleep(2)
-    nodes[2].kill()
-    nodes[2].wait()
-    assert "node 2" in operate("health", expected=1)
+    kill(2)
+    wait_until(lambda: "no report from node 2" in operate("status"))
     assert "no" in operate("can-stop", "1", expected=1)
+    assert is_ready(1)
     start(2)
-    assert min(wait_until_placed()) > 25
+    wait_for_copies(38, 38, 38, 39, 39)
+    terminate(4, replicas=5)  # An update drains nothing.
+    start(4)
+    wait_until(lambda: is_ready(4))
+    assert "has the new weight" in operate("node", "weight", "4", "1")
+    for node in (5, 4):
+        terminate(node, replicas=3)
+    operate("node", "drain", "5")
+    wait_for_copies(64, 64, 64)
+    start(4)  # With its old volume.
+    wait_for_copies(48, 48, 48, 48)
     operate("can-stop", "1", "--wait")
-    operate("node", "weight", "5", "1.5")
-    for node in (1, 2):
-        operate("node", "drain", str(node))
-        nodes[node].terminate()
-        assert nodes[node].wait() == 0
-    assert wait_until_placed() == [64, 64, 64]
+    assert "48 shards have taken snapshots" in operate("snapshot", "4")
+    assert operate("skipped") == ""
+    assert 'perdure_sharded_ready{name="meters"} 1' in get(4, "/metrics")
     print(operate("health"), operate("status"), operate("--group", "shard-7", "status"), sep="")
     stop.set()
     caller.join()
     assert ask("tenants", 2) == len(recorded)
     assert all(ask(f"total {tenant}", 2) == units for tenant, units in recorded.items())
     print(f"each of {recorded.total()} records counts once")
+
+    for node in (1, 2, 4):
+        kill(node)
+    wait_until(lambda: '"down"' in operate("status", "--json"))
+    assert "no report from node 4" in operate("health", expected=2)
+    assert is_ready(3)
 
 
 with tempfile.TemporaryDirectory() as work, contextlib.chdir(work):
@@ -105,3 +157,4 @@ with tempfile.TemporaryDirectory() as work, contextlib.chdir(work):
         for process in nodes.values():
             process.kill()
             process.wait()
+        print(pathlib.Path("output").read_text(), end="")

@@ -42,6 +42,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     auto const in = fuzz::bytes(data, size);
     checked<detail::node_report>(in);
     checked<detail::map_answer>(in);
+    checked<detail::keeper_view>(in);
     auto const map = checked<detail::shard_map>(in);
     if (!map)
         return 0;

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSL-1.0
 """prometheus.py PROGRAM: has a real Prometheus scrape PROGRAM (service.cpp) on 127.0.0.1.
 
-It checks the text with promtool, the values, every query of the dashboard, docs/formats/metrics.md, and the order service's alerts.
+It checks the text with promtool, the values, docs/formats/metrics.md, and the examples' dashboards and alerts.
 """
 
 import contextlib
@@ -21,7 +21,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 
 root = pathlib.Path(__file__).resolve().parents[2]
-rules = root / "examples/3_advanced/orders/alerts.yaml"
+examples = [root / "examples/3_advanced/orders", root / "examples/2_patterns/sharded_meters"]
 table = (root / "docs/formats/metrics.md").read_text()
 direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -139,16 +139,18 @@ def check_page(text: str) -> None:
     listed = set(re.findall(r"`(perdure_\w+)", "\n".join(line for line in table.split("\n") if line.startswith("|"))))
     if written != listed:
         sys.exit(f"FAILED: only in the text: {written - listed}; only in docs/formats/metrics.md: {listed - written}")
-    promtool("check", "rules", str(rules))
-    if unknown := set(re.findall(r"perdure_\w+", rules.read_text())) - written:
-        sys.exit(f"FAILED: the alerts use {unknown}")
+    for example in examples:
+        promtool("check", "rules", str(example / "alerts.yaml"))
+        promtool("test", "rules", str(example / "alerts_test.yaml"))
+        if unknown := set(re.findall(r"perdure_\w+", (example / "alerts.yaml").read_text())) - written:
+            sys.exit(f"FAILED: the alerts of {example.name} use {unknown}")
     print(f"docs/formats/metrics.md lists all {len(written)} metrics, and the alerts are valid")
 
 
 def dashboard_queries() -> list[str]:
-    dashboard = json.loads((root / "examples/3_advanced/orders/dashboard.json").read_text())
+    dashboards = [json.loads((example / "dashboard.json").read_text()) for example in examples]
     return [target["expr"].replace("$job", "service").replace("$__rate_interval", "1m")
-            for panel in dashboard["panels"] for target in panel.get("targets", [])]
+            for dashboard in dashboards for panel in dashboard["panels"] for target in panel.get("targets", [])]
 
 
 def check_scrapes(service: str, directory: pathlib.Path) -> None:
@@ -163,7 +165,7 @@ def check_scrapes(service: str, directory: pathlib.Path) -> None:
         queries = dashboard_queries()
         assert queries
         eventually(lambda: [f"no data for {query}" for query in queries if not values(address, query)])
-        print(f"all {len(queries)} queries of the dashboard return data")
+        print(f"all {len(queries)} queries of the dashboards return data")
 
 
 def main() -> int:

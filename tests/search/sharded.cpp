@@ -74,6 +74,7 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("name", o.name, {"cells"});
     r.draw("patience", o.patience, {2s});
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
+    r.draw("adds_itself", o.adds_itself, {true});
     r.draw("moves_max", o.moves_max, {1, 8});
     r.draw("storage.snapshot_every_bytes", o.storage.snapshot_every_bytes, {500}, 2);
     if (r.has("memory", 0.5))
@@ -319,7 +320,8 @@ private:
                std::ranges::none_of(s.nodes, &perdure::sharded_node_status::draining) &&
                std::ranges::all_of(s.shards, [](auto const& g) { return g.lagging.empty(); }) &&
                std::ranges::all_of(s.problems, [](auto const& p) {
-                   return p.kind == perdure::problem_kind::not_a_member;
+                   return p.kind == perdure::problem_kind::not_a_member ||
+                          p.kind == perdure::problem_kind::unsafe_founder;
                });
     }
     /// Requests of the operator may still be under way, so it must last.

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <span>
+#include <string>
 
 namespace {
 
@@ -30,16 +31,56 @@ TEST_CASE("sharded format: the map and the messages keep their bytes")
           "00000000000000000000f03f000000000000000000000000330000000000000005000000000000000100"
           "010000000000000001000100000001000000000000000100440000000000000006000000000000000100"
           "010000000100020000000100010000000100020000000100000002000000");
-    CHECK(hex(report) ==
-          "020700000000000000221100000000000003000000000000000109000000000000000001020000000000"
-          "000001000000000001000000440000000000000006000000000000000100010000000100020000000000"
-          "010002020000000000000000000000000000000000f03f0400000000000000");
+    CHECK(hex(report).starts_with(
+        "020700000000000000221100000000000003000000000000000109000000000000000001020000000000"
+        "000001000000000001000000440000000000000006000000000000000100010000000100020000000000"
+        "010002020000000000000000000000000000000000f03f0400000000000000"));
     CHECK(hex(message::encode(perdure::detail::map_answer{7, true, false, map})) ==
           "0307000000000000000100" + hex(map));
     CHECK(hex(perdure::detail::node_directory::encode_map_file(2, map))
               .starts_with("504453484152443102000000c6000000" + hex(map)));
     CHECK(message::decode<shard_map>(map) == sample_map());
     CHECK(message::decode<node_report>(report) == sample_report());
+}
+
+TEST_CASE("sharded format: version 2 only appends, and reads version 1")
+{
+    namespace detail = perdure::detail;
+    auto map = sample_map();
+    map.has_additions = true;
+    map.placement = detail::placement_version::even;
+    map.drained = {7};
+    map.awaited = {2};
+    map.stopped = {0};
+    map.nodes[0].own_address = "c:1";
+    map.nodes[0].stamp = 9;
+    map.nodes[0].has_rival = true;
+    CHECK(hex(message::encode(map)) == hex(message::encode(sample_map())) +
+                                           "8202010007000000010002000000010000000000"
+                                           "03000000633a31090000000000000001"
+                                           "00000000000000000000000000");
+    CHECK(message::decode<shard_map>(message::encode(map)) == map);
+
+    auto report = sample_report();
+    constexpr std::size_t first_version_bytes = 115;
+    CHECK(message::decode<node_report>(
+              std::span<std::byte const>(message::encode(report)).first(first_version_bytes))
+              .value()
+              .changes == report.changes);
+    report.wants = detail::wanted_view::details;
+    report.address = "c:1";
+    report.stamp = 9;
+    report.stopped = {3};
+    report.rivals = {5};
+    report.details = {9000, 4,  5, true, {{perdure::problem_kind::stopped, "x"}}, {{6, "y", true}},
+                      {7},  {8}};
+    std::string const details = "282300000405000000000000000101000301000000780100060000000100000079"
+                                "01010007000000010008000000";
+    CHECK(hex(message::encode(report))
+              .ends_with("820203000000633a310900000000000000010003000000010005000000" + details));
+    CHECK(message::decode<node_report>(message::encode(report)) == report);
+    CHECK(hex(message::encode(detail::keeper_view{{{1, {2, 3}, report.details}}, {4}, {0}})) ==
+          "04010001000000020300000000000000" + details + "010004000000010000000000");
 }
 
 TEST_CASE("sharded format: a key keeps its shard")

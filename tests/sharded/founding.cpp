@@ -87,7 +87,7 @@ TEST_CASE("sharded: first nodes with different options found nothing")
     CHECK_THAT(f.problem(1, problem_kind::no_leader), Catch::Contains("waits for node 2"));
 }
 
-TEST_CASE("sharded: a later start ignores the numbers of shards and copies")
+TEST_CASE("sharded: a later start needs neither the number of shards nor that of copies")
 {
     fleet f;
     f.found(3);

@@ -134,7 +134,7 @@ TEST_CASE("sharded: a lost node is replaced after five minutes, and not before")
     SECTION("it returns, and gets its share back")
     {
         f.machines.restart("node4");
-        f.await([&] { return f.voters() == before; });
+        f.await([&] { return f[1].status().nodes[3].copies == 6; });
     }
     SECTION("it is drained while it is down")
     {

@@ -36,9 +36,10 @@ Operates a running group or sharded state over its members' port. Their program 
   member add ID ADDRESS           adds a running member, and waits until it votes; --observer: it never votes
   member update ID [ADDRESS]      gives a member another address, or another role: --observer, --voter
   member remove ID                removes a member, unless that would cost the majority
-  node add ID ADDRESS             adds a node to a sharded state, or replaces its address, --zone NAME and --weight NUMBER
+  node add ID ADDRESS             adds a node to a sharded state, or changes its address; --zone NAME and --weight NUMBER too
   node weight ID NUMBER           changes a node's share of the copies
   node drain ID                   moves all copies off a node, and waits until it may be switched off
+  node rebalance                  spreads the copies evenly in a cluster that perdure 0.8.0 has founded
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
   skip POSITION                   gives up the command at which the members have stopped, because it threw
@@ -90,7 +91,7 @@ struct arguments {
     std::string command; ///< Such as "status" or "member add".
     perdure::member_id id = 0;
     std::string address, zone, cluster;
-    double weight = 1;
+    std::optional<double> weight;
     std::vector<std::string> at;
     std::string backup, directory, time, log_keys, type;
     std::optional<std::uint64_t> position;
@@ -121,6 +122,7 @@ inline constexpr command_form commands[] = {
     {"node add", "ID ADDRESS", 2, 2, " --json "},
     {"node weight", "ID NUMBER", 2, 2, " --json "},
     {"node drain", "ID", 1, 1, " --json "},
+    {"node rebalance", "no argument", 0, 0, " --json "},
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
     {"skip", "POSITION", 1, 1, " --json "},

@@ -41,10 +41,20 @@ public:
     try {
         return run_on_group();
     } catch (shared_port const& found) {
-        return sharded_tool(arguments_, session_, found).run();
+        return sharded_tool(arguments_, session_, found).run(run_on_shard);
     }
 
 private:
+    /// One shard's part of a command for the whole cluster. @throws failure
+    static void run_on_shard(arguments const& a)
+    {
+        tool one(a);
+        if (a.command == "skipped")
+            one.list_skipped(a.group);
+        else
+            one.snapshot();
+    }
+
     exit_code run_on_group()
     {
         auto const& name = arguments_.command;
@@ -246,7 +256,8 @@ private:
         ask_leader({.what = command::confirm, .at = at});
         return "no skip up to position " + std::to_string(at) + " is unconfirmed";
     }
-    exit_code list_skipped()
+    /// @param shard  the name that each line has, if any
+    exit_code list_skipped(std::string const& shard = {})
     {
         for (admin::request r{.what = command::skipped};; ++r.at) {
             std::string hex;
@@ -263,9 +274,12 @@ private:
                 r.offset += part->bytes.size();
                 size = part->size;
             }
-            std::cout << (arguments_.json
-                              ? json_line(boost::json::object{{"position", r.at}, {"record", hex}})
-                              : std::to_string(r.at) + ' ' + hex)
+            boost::json::object line{{"position", r.at}, {"record", hex}};
+            if (!shard.empty())
+                line["group"] = shard;
+            std::cout << (arguments_.json ? json_line(line)
+                                          : (shard.empty() ? "" : shard + ' ') +
+                                                std::to_string(r.at) + ' ' + hex)
                       << '\n';
         }
     }

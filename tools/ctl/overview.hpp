@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -46,6 +47,13 @@ inline bool is_note(perdure::problem_kind kind)
     return kind == backup_shortened || kind == backup_unfenced || kind == participant_away ||
            kind == keys_run_out || kind == process_paused || kind == sql_refused ||
            kind == consumer_stuck || kind == results_changed || kind == snapshot_unproven;
+}
+
+/// @param release  see admin::report
+inline std::string release_text(std::uint32_t release)
+{
+    return std::to_string(release / 1'000'000) + '.' + std::to_string(release / 1'000 % 1'000) +
+           '.' + std::to_string(release % 1'000);
 }
 
 /// The first row has the headings. Shorter rows end with dashes.
@@ -254,11 +262,6 @@ private:
             return "down";
         return health() == exit_code::yes ? "healthy" : "unwell";
     }
-    static std::string release_of(admin::report const& r)
-    {
-        return std::to_string(r.release / 1'000'000) + '.' +
-               std::to_string(r.release / 1'000 % 1'000) + '.' + std::to_string(r.release % 1'000);
-    }
 
     std::vector<std::string> row_of(perdure::member_status const& m) const
     {
@@ -273,9 +276,9 @@ private:
             m.reachable ? std::to_string(m.lag) : "-",
             m.can_stop ? "yes" : "no"};
         if (auto const& r = session_.at(m.id).report)
-            row.insert(row.end(),
-                       {std::to_string(r->status.applied), std::to_string(r->snapshot),
-                        disk_word(r->status), release_of(*r), std::to_string(r->apply_version)});
+            row.insert(row.end(), {std::to_string(r->status.applied), std::to_string(r->snapshot),
+                                   disk_word(r->status), release_text(r->release),
+                                   std::to_string(r->apply_version)});
         return row;
     }
     std::string table() const
@@ -315,7 +318,7 @@ private:
             {{"applied", r->status.applied},
              {"snapshot", r->snapshot},
              {"disk_full", r->status.no_space},
-             {"perdure", release_of(*r)},
+             {"perdure", release_text(r->release)},
              {"apply_version", r->apply_version},
              {"certificate_expires", r->certificate_expires},
              {"problems", problems},

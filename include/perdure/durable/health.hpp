@@ -71,6 +71,12 @@ enum class problem_kind : std::uint8_t {
     /// A replay has given other results than the log shows, but a new `apply_version` or an unsaved
     /// member may explain that. The problem ends with the next snapshot.
     results_changed,
+    /// A move or a drain of a sharded state cannot continue. The text names what it waits for.
+    move_blocked,
+    /// A node's options contradict the map of its sharded state.
+    options_differ,
+    /// A second process claims to be a node of a sharded state, or one with an older copy of its disk.
+    duplicate_node,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -141,6 +147,12 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "skips_unconfirmed";
     case problem_kind::snapshot_unproven:
         return "snapshot_unproven";
+    case problem_kind::move_blocked:
+        return "move_blocked";
+    case problem_kind::options_differ:
+        return "options_differ";
+    case problem_kind::duplicate_node:
+        return "duplicate_node";
     }
     return {};
 }

@@ -31,10 +31,12 @@ struct sharded_options {
     /** The first nodes, which all have the same list. A later node lists itself and some others.
      *
      *  After the founding, the map names the nodes, their zones and their weights. This list then
-     *  only says where to fetch the map, and which other address to try for a node.
+     *  says where to fetch the map, and which other address to try for a node. If this node's own
+     *  address changes here, the map follows, unless an operator has given the node another one.
      */
     std::vector<sharded_node> nodes{};
-    /// The number of shards, from 1 to 8192. Only the founding uses it.
+    /// The number of shards, from 1 to 8192. It never changes, so a node of a cluster with another
+    /// number does not open, unless this has its default.
     /// Too high: idle traffic, memory and the requests of a backup grow.
     /// Too low: the nodes' shares are uneven, and each snapshot and move is large.
     std::uint32_t shards = 64;
@@ -63,7 +65,7 @@ struct sharded_options {
     /// disk. Empty: 256 MiB, but at most a 32nd of the space that the log has.
     std::shared_ptr<memory_budget> memory{};
     /// The sharded_status::identity of an existing cluster. With an empty directory, this node then
-    /// never founds or joins another. One or two first nodes need it before they are outnumbered.
+    /// never founds or joins another. The problem `unsafe_founder` says when a node needs it.
     std::uint64_t joins = 0;
     /// If true, every process that has the secret may change the nodes, as `perdure-ctl` does.
     /// Otherwise only nodes may. It also admits that tool to the group of each shard.
@@ -82,6 +84,9 @@ struct sharded_options {
     /// Too high: moves take more of the network and the disk from calls.
     /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
+    /// If true, a node that the cluster does not have adds itself, with its entry in `nodes`. A
+    /// drained one stays out until its next start, and then returns without its old copies.
+    bool adds_itself = false;
 };
 
 } // namespace perdure

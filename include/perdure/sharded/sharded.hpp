@@ -129,7 +129,8 @@ public:
      *  @par Errors                      as basic_replicated::async_open, for the first copy that
      *                                   fails; what() names its directory. locked. wrong_member,
      *                                   wrong_cluster: the directory is another node's. wrong_type:
-     *                                   it holds a state that is not sharded.
+     *                                   it holds a state that is not sharded. invalid_argument:
+     *                                   its cluster has another number of shards.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -227,8 +228,9 @@ public:
 
     // -- nodes
 
-    /** Adds a node, or replaces its address, zone and weight. That also takes a drain back. It
-     *  completes when the map has the node; the copies follow once the node runs.
+    /** Adds a node, or replaces its address, and its zone and weight unless they have their defaults.
+     *  That also takes a drain back. It completes when the map has the node; the copies follow once
+     *  the node runs.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      timed_out: the map could not be changed within `patience`,
@@ -244,7 +246,8 @@ public:
 
     /// Moves all copies off a node, which may be down, and removes it from the map. It completes when
     /// the node may be switched off, however long that takes. It fails like async_add_node, and is
-    /// refused if fewer nodes than sharded_options::copies would be left.
+    /// refused if fewer working nodes than sharded_options::copies would be left, or if the cluster
+    /// has never had this one.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_drain(member_id node, Token&& token = {})
     {
@@ -257,6 +260,14 @@ public:
     {
         return change({change_kind::set_weight, {.id = node, .weight = weight}},
                       std::forward<Token>(token));
+    }
+
+    /// Lets a cluster that perdure 0.8.0 has founded spread its copies evenly, as newer ones do. It
+    /// completes and fails like async_add_node, and is refused until all nodes are upgraded.
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_rebalance(Token&& token = {})
+    {
+        return change({change_kind::rebalance}, std::forward<Token>(token));
     }
 
     /// The nodes, the shards with their leaders and moves, and the problems. Linear in the shards.

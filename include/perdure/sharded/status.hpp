@@ -6,6 +6,7 @@
 
 #include <perdure/durable/health.hpp>
 #include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/sharded/node.hpp>
 
 #include <cstdint>
@@ -34,9 +35,12 @@ struct shard_status {
     std::vector<member_id> voters{};  ///< The nodes that have a copy with a vote.
     std::vector<member_id> lagging{}; ///< The voters that do not answer, or have not caught up.
     std::vector<member_id> wanted{};  ///< The voters after the present move; else as `voters`.
+    /// All its running copies have the problem `stopped`, so its calls fail.
+    bool stopped = false;
 };
 
-/// One node's view of a sharded state. It follows the facts within about a second while `current`.
+/// One node's view of a sharded state. It follows the facts within a few seconds. While the map is not
+/// `current`, a node counts as reachable, and a shard as led, only if this node or a keeper hears it.
 struct sharded_status {
     member_id self = 0; ///< The reporting node; 0: a client.
     /// The random number that identifies the cluster, for sharded_options::joins; 0: no map yet.
@@ -50,6 +54,13 @@ struct sharded_status {
     std::uint32_t misplaced = 0;
     /// The faults that this node knows of, with causes and remedies.
     std::vector<health_problem> problems{};
+    /// For a readiness probe: this node is in the map, has voted and caught up in its copies since
+    /// it opened, has no failed disk, and is not closing. Neither another node's absence nor a move
+    /// clears it. A client is ready once it has a map.
+    bool ready = false;
+    /// As replicated_status::unproved_peers, for the processes that this one talks to about the map.
+    /// `perdure-ctl status` shows those of all nodes.
+    std::vector<peer_link_status> unproved_peers{};
 };
 
 /// On one line, for people.
@@ -61,6 +72,7 @@ inline std::ostream& operator<<(std::ostream& out, sharded_status const& s)
             << (n.reachable ? "" : ", silent") << (n.draining ? ", draining" : "");
     for (auto const& p : s.problems)
         out << "; " << p;
+    detail::print_unproved(out, s.unproved_peers);
     return out;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Checks the order example's manifest against the schemas of Kubernetes, and its unit with systemd's own parser. It installs both checkers.
+# Checks the examples' manifests against the schemas of Kubernetes, and the order service's unit with systemd's own parser. It installs both checkers.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source scripts/system.sh
@@ -18,9 +18,11 @@ $validator/bin/pip install --quiet --disable-pip-version-check kubernetes-valida
 
 # The validator only warns of a kind that it does not know, so count the objects that pass.
 for version in 1.28 1.37; do
-    report=$($validator/bin/kubernetes-validate --strict --kubernetes-version $version $example/kubernetes.yaml) || fail "$report"
-    [[ $(grep -c '^INFO .* passed' <<<"$report") == $(grep -c '^kind:' $example/kubernetes.yaml) ]] || fail "$report"
-    echo "$report"
+    for manifest in $example/kubernetes.yaml examples/2_patterns/sharded_meters/kubernetes.yaml; do
+        report=$($validator/bin/kubernetes-validate --strict --kubernetes-version $version "$manifest") || fail "$report"
+        [[ $(grep -c '^INFO .* passed' <<<"$report") == $(grep -c '^kind:' "$manifest") ]] || fail "$report"
+        echo "$report"
+    done
 done
 
 # systemd wants the program to exist, and only warns of a setting that it does not know.

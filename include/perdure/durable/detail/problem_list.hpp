@@ -178,7 +178,8 @@ private:
     /// Each start of a member has these problems for a moment, which is not worth a line.
     static bool is_usual_at_start(health_problem const& p) noexcept
     {
-        return (p.kind == problem_kind::no_leader || p.kind == problem_kind::member_unreachable) &&
+        return (p.kind == problem_kind::no_leader || p.kind == problem_kind::member_unreachable ||
+                p.kind == problem_kind::move_blocked) &&
                p.lasted < std::chrono::seconds(5);
     }
 

@@ -12,6 +12,7 @@
 #include <perdure/replicated/detail/coordination/coordination_service.hpp>
 #include <perdure/replicated/detail/link/peer_rights.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/map_facts.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
@@ -24,6 +25,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -73,18 +75,36 @@ public:
         auto const& map = link_.map();
         bool const is_node = from < first_guest_id && rights == peer_rights::member;
         reports_.advance(world_.now());
+        auto const* const node = is_node && map ? map->node(from) : nullptr;
+        if (node && has_older_disk(*node, r)) {
+            on_left(from);
+            reports_.add_rival(from);
+            if (r.version < map->version)
+                link_.answer(from, {.map = link_.encoded_map()});
+            return;
+        }
+        if (node && r.address == node->own_address)
+            stamps_[from] = r.stamp;
+        if (node)
+            for (auto const id : r.rivals)
+                if (map->node(id))
+                    reports_.add_rival(id);
         if (is_node && reports_.add(from, r) && (planner_ || !map))
             wake_();
         auto& l = listeners_[from];
-        l = {r.clock, r.version,
-             (is_node && map && map->node(from)) ||
-                 (options_.remote_admin && rights >= peer_rights::admin)};
+        l = {r.clock, r.version, node || (options_.remote_admin && rights >= peer_rights::admin),
+             l.next_view};
+        if (map && r.wants != wanted_view::none)
+            show_view(from, l, r.wants);
         if (!is_planning()) {
             if (map && !r.is_current && r.version < map->version)
                 link_.answer(from, {.map = link_.encoded_map()});
             return;
         }
-        if (l.may_change && !r.changes.empty()) {
+        auto const adds_itself = [&](node_request const& c) {
+            return is_node && c.what == node_request::kind::add && c.node.id == from;
+        };
+        if (!r.changes.empty() && (l.may_change || adds_itself(r.changes.front()))) {
             changes_[from] = r.changes.front(); // The next one needs another nodes_version.
             wake_();
         }
@@ -122,18 +142,55 @@ private:
         std::int64_t clock = 0;
         std::uint64_t version = 0; ///< Of the map that it has, or was sent.
         bool may_change = false;
+        time_point next_view{};
     };
 
     static constexpr std::chrono::seconds lock_time{6};
+    static constexpr std::chrono::milliseconds view_interval{250};
 
-    bool is_planning() const { return planner_ && revision_ && lock_.held() && link_.map(); }
+    /// A planner whose write hangs has news that the map lacks, so it confirms nothing.
+    bool is_planning() const
+    {
+        return planner_ && revision_ && lock_.held() && link_.map() &&
+               (!is_busy_ || world_.now() - busy_since_ < report_interval);
+    }
     std::string key(char const* name) const { return "perdure/" + name_within(options_, name); }
+
+    std::uint64_t stamp_of(mapped_node const& n) const
+    {
+        auto const reported = stamps_.find(n.id);
+        return reported == stamps_.end() ? n.stamp : (std::max)(n.stamp, reported->second);
+    }
+    /// A clone proves the same identities as its original, so only its stamp betrays it. An operator
+    /// admits it by giving the node its address.
+    bool has_older_disk(mapped_node const& n, node_report const& r) const
+    {
+        return !n.own_address.empty() && r.address != n.own_address && r.address != n.address &&
+               r.stamp != 0 && r.stamp < stamp_of(n);
+    }
+
+    /// Without a planner all processes ask, so they share one view.
+    void show_view(member_id to, listener& l, wanted_view what)
+    {
+        auto const now = world_.now();
+        if (now < l.next_view)
+            return;
+        l.next_view = now + view_interval;
+        if (what == wanted_view::details && l.may_change)
+            return link_.show(to, node_message::encode(view_of(*link_.map(), reports_, what)));
+        if (now >= view_expires_) {
+            view_ = node_message::encode(view_of(*link_.map(), reports_, wanted_view::facts));
+            view_expires_ = now + view_interval;
+        }
+        link_.show(to, view_);
+    }
 
     /// A caller for the store, whose handler is dropped if this node resigns meanwhile.
     template <class Result, class F>
     waiting<Result> caller(F f)
     {
         is_busy_ = true;
+        busy_since_ = world_.now();
         auto done = [this, f = std::move(f), term = term_](error_code ec, Result&& r) mutable {
             if (term != term_)
                 return;
@@ -215,6 +272,10 @@ private:
         if (map && next == *map && stored_version_ == newest)
             return;
         next.version = newest + 1;
+        // Stamps alone cause no write. The one that notes a node's silence has its last stamp.
+        std::erase_if(stamps_, [&next](auto const& s) { return !next.node(s.first); });
+        for (auto& n : next.nodes)
+            n.stamp = n.own_address.empty() ? 0 : stamp_of(n);
         write(std::move(next));
     }
 
@@ -258,7 +319,10 @@ private:
     node_link<World>& link_;
     shared_function<void()> wake_;
     node_reports reports_;
-    std::map<member_id, listener> listeners_; ///< All connected processes that have reported.
+    std::map<member_id, listener> listeners_;   ///< All connected processes that have reported.
+    std::map<member_id, std::uint64_t> stamps_; ///< The last one of each node, even if it has left.
+    std::vector<std::byte> view_;
+    time_point view_expires_{};
 
     std::shared_ptr<coordination_service> store_;
     waiting<coordination_lease> candidacy_;
@@ -268,7 +332,7 @@ private:
     std::uint64_t stored_version_ = 0;
     std::map<member_id, node_request> changes_; ///< By their senders.
     std::uint64_t term_ = 0;                    ///< Counts the resignations.
-    time_point next_campaign_{};
+    time_point next_campaign_{}, busy_since_{};
     error_code failure_;
     bool is_busy_ = false, has_planned_ = false, has_stopped_ = false;
 };

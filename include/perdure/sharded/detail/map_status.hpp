@@ -67,13 +67,51 @@ inline sharded_status status_of(shard_map const& map, bool is_current)
             ++(s.nodes[static_cast<std::size_t>(n - map.nodes.data())].*field);
     };
     for (auto const& g : map.shards) {
-        s.shards.push_back({g.leader, g.voters, g.lagging, g.wanted});
+        s.shards.push_back({g.leader, g.voters, g.lagging, g.wanted,
+                            has_node(map.stopped, static_cast<group_number>(s.shards.size()))});
         s.moves += g.identity != 0 && !g.is_settled();
         count(g.leader, &sharded_node_status::leads);
         for (auto const id : g.voters)
             count(id, &sharded_node_status::copies);
     }
     return s;
+}
+
+/// "node 4, which is silent"
+inline std::string hindrance_of(mapped_node const& n)
+{
+    auto const has = [&n](problem_kind k) { return (n.facts.problems & bit_of(k)) != 0; };
+    return node_name(n.id) + (n.is_silent                       ? ", which is silent"
+                              : has(problem_kind::disk_full)    ? ", whose disk is full"
+                              : has(problem_kind::disk_stalled) ? ", whose disk has stalled"
+                              : has(problem_kind::disk_failed)  ? ", whose disk has failed"
+                                                                : ", which has a stopped copy");
+}
+
+/// Names what a drain or a move waits for, if one does.
+inline void add_blocked_moves(shard_map const& map, std::vector<std::uint32_t> const& leaderless,
+                              std::vector<health_problem>& to)
+{
+    auto const add = [&to](std::string text, std::string remedy, member_id member = 0) {
+        to.push_back(make_problem(problem_kind::move_blocked, std::move(text), std::move(remedy)));
+        to.back().member = member;
+    };
+    for (auto const& n : map.nodes) {
+        if (!n.is_draining)
+            continue;
+        auto const text = "cannot finish the drain of " + node_name(n.id) + ", because ";
+        auto stuck = leaderless;
+        std::erase_if(stuck, [&](auto shard) { return !map.shards[shard].involves(n.id); });
+        if (auto const room = nodes_with_room(map); room < map.copies)
+            add(text + "too few nodes work: " + std::to_string(room) + " for " +
+                    std::to_string(map.copies) + " copies",
+                "bring the others back, or add a node", n.id);
+        else if (!stuck.empty())
+            add(text + "shard " + list_text(stuck) + " has no leader", "bring its copies back",
+                n.id);
+    }
+    for (auto const id : map.awaited)
+        add("has moves that wait for " + hindrance_of(*map.node(id)), "repair it, or drain it", id);
 }
 
 /// @param leaderless  the shards without a leader
@@ -90,13 +128,29 @@ inline void add_map_problems(shard_map const& map, std::vector<std::uint32_t> co
             problem_kind::no_leader, "knows no leader for shard " + list_text(leaderless),
             "each needs a majority of its copies, which are on node " + list_text(holders)));
     }
+    if (!map.stopped.empty())
+        to.push_back(make_problem(problem_kind::stopped,
+                                  "knows no working copy of shard " + list_text(map.stopped),
+                                  "the problems of its nodes have the cause"));
+    add_blocked_moves(map, leaderless, to);
+    bool const lacks_room = nodes_with_room(map) < map.copies;
     for (auto const& n : map.nodes) {
+        if (n.has_rival) {
+            to.push_back(make_problem(
+                problem_kind::duplicate_node,
+                "knows a second process or an older disk that claims to be " + node_name(n.id) +
+                    ", and keeps the address " + n.address,
+                "stop the copy; if the original is gone, add the node with the copy's address"));
+            to.back().member = n.id;
+        }
         if (!n.is_silent)
             continue;
-        to.push_back(make_problem(problem_kind::member_unreachable,
-                                  (n.is_lost ? "has given up " : "gets no report from ") +
-                                      node_name(n.id) + " at " + n.address,
-                                  "start it, or drain it if it is gone for good"));
+        to.push_back(make_problem(
+            problem_kind::member_unreachable,
+            (n.is_lost ? "has given up " : "gets no report from ") + node_name(n.id) + " at " +
+                n.address,
+            lacks_room ? "start it; if it is gone for good, add a node and drain this one"
+                       : "start it, or drain it if it is gone for good"));
         to.back().member = n.id;
     }
 }

@@ -54,10 +54,17 @@ struct shard_copy {
     time_point configured_since{};                ///< Of that configuration.
     std::optional<change_request::kind> change{}; ///< In flight.
     bool serves = false;                          ///< See serves_calls.
+    bool has_served = false;                      ///< Since it was opened.
     bool is_observed = false;
     std::optional<time_point> removed_since{};
     error_code failure{}; ///< Of the last opening.
     time_point retry_at{};
+
+    bool has_stopped() const
+    {
+        return failure ||
+               (at == phase::open && find_problem(status.problems, problem_kind::stopped));
+    }
 };
 
 /* Opens, changes and deletes a node's copies as the map says. copy_rules.hpp has the decisions.
@@ -87,6 +94,8 @@ public:
 
     bool has_ended() const noexcept { return is_abandoned_; }
     std::map<group_number, shard_copy> const& all() const noexcept { return all_; }
+    /// The new leaders that its copies of shards have seen.
+    std::uint64_t elections() const noexcept { return elections_; }
     /// Whether a copy opens or closes, or files are being deleted.
     bool is_busy() const
     {
@@ -137,8 +146,10 @@ public:
             if (c.at != phase::open)
                 continue;
             auto const leader = std::exchange(c.status, c.engine.group->status()).leader;
-            if (leader != c.status.leader)
+            if (leader != c.status.leader) {
                 c.led_since = world_.now();
+                elections_ += n != map_group && c.status.leader != 0;
+            }
             auto const before =
                 std::exchange(c.configuration, c.engine.group->configuration_index());
             if (before != c.configuration)
@@ -217,6 +228,7 @@ private:
             (c.founders <= 2 || c.status.identity != g.identity))
             return close(n, c, false);
         c.serves = serves_calls(c.status, g);
+        c.has_served = c.has_served || c.serves;
         if (auto const o = observer_.lock();
             o && n != map_group && g.identity != 0 && !std::exchange(c.is_observed, true))
             o->on_copy(n, map.shard_count(), c.engine.state);
@@ -400,6 +412,7 @@ private:
     std::shared_ptr<shared_log> log_;
     std::map<group_number, shard_copy> all_;
     std::weak_ptr<copy_observer> observer_;
+    std::uint64_t elections_ = 0;
     bool has_unused_records_ = true; ///< A crash may have followed a deletion.
     bool is_deleting_log_ = false, is_abandoned_ = false;
 };

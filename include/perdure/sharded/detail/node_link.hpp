@@ -15,6 +15,7 @@
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/map_facts.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
@@ -30,11 +31,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -108,6 +111,41 @@ public:
     }
     /// The last time at which it was certainly the newest.
     time_point confirmed_at() const noexcept { return confirmed_at_; }
+    /// Whether the map shows the present. A change of the planner does not end that at once.
+    bool is_evidence() const
+    {
+        return confirmed_at_ > world_.now() - report_lifetime - report_interval;
+    }
+    /// The latest views of the keepers, which come while the map is not current, or on request.
+    std::vector<keeper_view const*> views() const
+    {
+        std::vector<keeper_view const*> all;
+        for (auto const& [from, v] : views_)
+            if (v.second > world_.now() - report_lifetime)
+                all.push_back(&v.first);
+        return all;
+    }
+    /// The map with the facts that the keepers hear now, in place of its own. Precondition: map().
+    shard_map map_as_heard() const
+    {
+        auto heard = *map_;
+        forget_facts(heard);
+        for (auto const* const view : views())
+            add_facts(heard, *view);
+        note_silent_voters(heard);
+        return heard;
+    }
+    /// The peers that refuse this process, or that it refuses, although they run.
+    std::vector<peer_link_status> refusals() const
+    {
+        auto all = peers_->status();
+        std::erase_if(all, [](peer_link_status const& p) {
+            return p.connected ||
+                   (p.cause != errc::not_authentic && p.cause != errc::duplicate_member &&
+                    p.cause.category().name() != std::string_view("asio.ssl"));
+        });
+        return all;
+    }
     /// When a node of an existing cluster last called this one, or else the time of the opening.
     time_point called_at() const noexcept { return called_at_; }
 
@@ -123,7 +161,8 @@ public:
         bool const has_this_node = own && own->address == listed_node(options_, own->id)->address;
         if (identity() != 0 ? map.identity != identity() : !is_trusted && !has_this_node)
             return false;
-        if (map_ && map.version <= map_->version)
+        if (map_ && std::pair(map.version, map.has_additions) <=
+                        std::pair(map_->version, map_->has_additions))
             return true;
         encoded_ = node_message::encode(map);
         map_ = new_shared<shard_map>(std::move(map));
@@ -137,6 +176,14 @@ public:
         if (to == options_.self)
             return on_answer(to, a);
         peers_->send(to, 0, node_message::encode(a));
+    }
+
+    /// Sends an encoded keeper_view.
+    void show(member_id to, std::span<std::byte const> view)
+    {
+        if (to == options_.self)
+            return message_received(to, view);
+        peers_->send(to, 0, view);
     }
 
     // -- changes of the nodes
@@ -158,7 +205,13 @@ public:
         r.version = map_ ? map_->version : 0;
         r.is_current = is_current();
         bool const is_due = now >= next_report_ || is_busy();
+        if (!r.is_current)
+            r.wants = (std::max)(r.wants, wanted_view::facts);
+        std::erase_if(rivals_, [now](auto const& rival) { return rival.second < now; });
+        for (auto const& [id, until] : rivals_)
+            r.rivals.push_back(id);
         r.clock = last_.clock;
+        last_.stamp = r.stamp; // It is no news.
         if (!is_due && r == last_)
             return;
         r.clock = now.time_since_epoch().count();
@@ -182,10 +235,14 @@ private:
     };
 
     static constexpr std::chrono::seconds search_interval{2};
+    /// The time that a drain gives silent nodes to report, before it is refused for lack of them.
+    static constexpr std::chrono::seconds start_time{5};
+    /// The link reports a lasting refusal once a minute.
+    static constexpr std::chrono::seconds rival_time{70};
 
     std::uint64_t identity() const noexcept { return map_ ? map_->identity : options_.joins; }
 
-    replicated_options link_options() const
+    replicated_options link_options()
     {
         replicated_options o{.group = name_within(options_, "nodes"), .network = options_.network};
         if (options_.self == 0) {
@@ -199,6 +256,12 @@ private:
                              ".network.security", o.network.security);
         }
         o.network.peers.clear();
+        o.network.on_event = [this](peer_link_event const& e) {
+            if (e.kind == peer_link_event_kind::refused && e.cause == errc::duplicate_member)
+                rivals_[e.peer] = world_.now() + rival_time;
+            if (auto const hook = options_.network.on_event) // It may destroy this object.
+                hook(e);
+        };
         validate(o.network);
         o.connections = connections_;
         return o;
@@ -217,7 +280,8 @@ private:
         if (p.caller->empty())
             return true;
         bool const is_known = map_ && confirmed_at_ > p.began; // An older map proves nothing.
-        if (is_known && is_in_effect(*map_, p.what)) {
+        auto what = is_known ? completed_from(*map_, p.what) : p.what;
+        if (is_known && (is_in_effect(*map_, what) || (p.has_begun && !map_->node(what.node.id)))) {
             p.has_begun = true;
             bool const waits =
                 p.what.what == node_request::kind::drain && map_->node(p.what.node.id);
@@ -232,10 +296,13 @@ private:
         if (!may_change_)
             return refuse("this process, which is no node of the cluster; make the change on a "
                           "node, or set sharded_options::remote_admin on all nodes");
-        if (auto why = objection_to(*map_, p.what); !why.empty())
+        if (lacks_running_nodes(*map_, what) &&
+            now - p.began < std::min<std::chrono::nanoseconds>(start_time, options_.patience / 2))
+            return false;
+        if (auto why = objection_to(*map_, what); !why.empty())
             return refuse(std::move(why));
-        p.what.based_on = map_->nodes_version;
-        r.changes.push_back(p.what);
+        what.based_on = map_->nodes_version;
+        r.changes.push_back(std::move(what));
         return false;
     }
 
@@ -295,6 +362,8 @@ private:
     void peer_disconnected(member_id id) override
     {
         connected_.erase(id);
+        views_.erase(id);
+        rivals_.erase(id); // It may only have restarted.
         if (id == planner_) {
             planner_ = 0;
             listener_.wake();
@@ -306,6 +375,9 @@ private:
     {
         if (auto const a = node_message::decode<map_answer>(bytes); a && from < first_guest_id)
             on_answer(from, *a);
+        else if (auto view = node_message::decode<keeper_view>(bytes);
+                 view && from < first_guest_id)
+            views_[from] = {std::move(*view), world_.now()};
         else
             request_received(from, peer_rights::member, bytes);
     }
@@ -339,7 +411,9 @@ private:
     time_point next_report_{};
     node_ids contacts_; ///< They get the reports.
     std::set<member_id> connected_;
-    node_report last_; ///< As it was sent.
+    std::map<member_id, std::pair<keeper_view, time_point>> views_; ///< With their arrival.
+    std::map<member_id, time_point> rivals_; ///< See node_report::rivals; until then.
+    node_report last_;                       ///< As it was sent.
     std::vector<pending> pending_;
 };
 

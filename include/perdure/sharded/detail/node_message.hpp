@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 
@@ -17,6 +18,8 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -36,6 +39,41 @@ struct copy_report {
     friend bool operator==(copy_report const&, copy_report const&) = default;
 };
 
+/// A health_problem without its cause and duration.
+struct reported_problem {
+    static constexpr std::size_t text_bytes_max = 1024;
+
+    problem_kind kind = problem_kind::stopped;
+    std::string line{}; ///< The text and the remedy.
+
+    friend bool operator==(reported_problem const&, reported_problem const&) = default;
+};
+
+struct reported_peer {
+    member_id id = 0;
+    std::string address{};
+    bool is_connected = false;
+
+    friend bool operator==(reported_peer const&, reported_peer const&) = default;
+};
+
+/// The facts of a node that only perdure-ctl needs, so the map does not have them.
+struct node_details {
+    std::uint32_t release = 0; ///< As in admin_message::report; 0: the node sends no details.
+    std::uint8_t apply_version = 0;
+    std::int64_t certificate_expires = 0; ///< Seconds since 1970; 0: it has no certificate.
+    bool is_ready = false;
+    std::vector<reported_problem> problems{};
+    std::vector<reported_peer> unproved{};    ///< See sharded_status::unproved_peers.
+    node_ids older{};                         ///< See member_status::older.
+    std::vector<std::uint32_t> needed_keys{}; ///< Of its log and snapshots.
+
+    friend bool operator==(node_details const&, node_details const&) = default;
+};
+
+/// The keeper_view that a process asks for.
+enum class wanted_view : std::uint8_t { none, facts, details };
+
 /// A node's heartbeat to the keepers. A client's has no copies.
 struct node_report {
     std::int64_t clock = 0;     ///< Only the sender interprets it.
@@ -49,6 +87,14 @@ struct node_report {
     std::vector<copy_report> copies{};
     std::vector<node_request> changes{};
 
+    // Version 1 of the format ends here.
+    wanted_view wants = wanted_view::none;
+    std::string address{};               ///< The one in its own options.
+    std::uint64_t stamp = 0;             ///< See mapped_node::stamp; 0: its disk has no map.
+    std::vector<group_number> stopped{}; ///< Its copies that have stopped, or cannot be opened.
+    node_ids rivals{}; ///< It has refused a second process with each of these ids.
+    node_details details{};
+
     friend bool operator==(node_report const&, node_report const&) = default;
 };
 
@@ -60,10 +106,25 @@ struct map_answer {
     std::span<std::byte const> map{}; ///< Empty if the receiver has it already.
 };
 
+/// What one keeper hears now. It stands in for a map that no planner confirms.
+struct keeper_view {
+    struct heard_node {
+        member_id id = 0;
+        node_facts facts{};
+        node_details details{}; ///< Only for wanted_view::details.
+    };
+
+    std::vector<heard_node> nodes{};
+    std::vector<member_id> leaders{};    ///< By shard; 0: none.
+    std::vector<group_number> stopped{}; ///< See shard_map::stopped.
+};
+
 namespace node_message {
 
 /// The first byte of a message, and of the map.
-enum class kind : std::uint8_t { map = 1, report = 2, answer = 3 };
+enum class kind : std::uint8_t { map = 1, report = 2, answer = 3, view = 4 };
+/// Precedes the fields that version 2 of the format has appended.
+inline constexpr std::uint8_t additions_mark = 0x82;
 
 template <class T, class U>
 concept is = std::same_as<std::remove_const_t<T>, U>;
@@ -112,7 +173,36 @@ void fields(auto& io, is<map_answer> auto& a)
     io(a.clock, a.confirms, a.may_change, a.map);
 }
 
-// These two add lists and reals to the fields of detail/fields.hpp.
+void fields(auto& io, is<reported_peer> auto& p)
+{
+    io(p.id, p.address, p.is_connected);
+}
+void fields(auto& io, is<node_details> auto& d)
+{
+    io(d.release, d.apply_version, d.certificate_expires, d.is_ready, d.problems, d.unproved,
+       d.older, d.needed_keys);
+}
+void fields(auto& io, is<keeper_view::heard_node> auto& n)
+{
+    io(n.id, n.facts, n.details);
+}
+void fields(auto& io, is<keeper_view> auto& v)
+{
+    io(v.nodes, v.leaders, v.stopped);
+}
+
+void additions(auto& io, is<shard_map> auto& m)
+{
+    io(m.placement, m.drained, m.awaited, m.stopped);
+    for (auto& n : m.nodes)
+        io(n.own_address, n.stamp, n.has_rival);
+}
+void additions(auto& io, is<node_report> auto& r)
+{
+    io(r.wants, r.address, r.stamp, r.stopped, r.rivals, r.details);
+}
+
+// These two add lists, reals and problems to the fields of detail/fields.hpp.
 struct writer {
     byte_writer out;
 
@@ -123,6 +213,11 @@ struct writer {
         out.u16(static_cast<std::uint16_t>(all.size()));
         for (auto const& one : all)
             put(one);
+    }
+    void put(reported_problem const& p)
+    {
+        put(p.kind);
+        out.sized_text(std::string_view(p.line).substr(0, reported_problem::text_bytes_max));
     }
     template <class T>
     void put(T const& v)
@@ -145,6 +240,11 @@ struct reader {
         for (auto count = in.u16(); count != 0 && in.ok(); --count)
             get(all.emplace_back());
     }
+    void get(reported_problem& p)
+    {
+        get(p.kind);
+        p.line = in.sized_text(reported_problem::text_bytes_max);
+    }
     template <class T>
     void get(T& v)
     {
@@ -160,19 +260,29 @@ struct reader {
 template <class T>
 inline constexpr kind kind_of = std::same_as<T, shard_map>     ? kind::map
                                 : std::same_as<T, node_report> ? kind::report
-                                                               : kind::answer;
+                                : std::same_as<T, map_answer>  ? kind::answer
+                                                               : kind::view;
 
 template <class T>
 std::vector<std::byte> encode(T const& value)
 {
     std::vector<std::byte> bytes;
-    writer{byte_writer(bytes)}(kind_of<T>, value);
+    writer io{byte_writer(bytes)};
+    io(kind_of<T>, value);
+    if constexpr (std::same_as<T, shard_map>)
+        if (!value.has_additions)
+            return bytes;
+    if constexpr (requires { additions(io, value); }) {
+        io(additions_mark);
+        additions(io, value);
+    }
     return bytes;
 }
 
 inline bool is_valid(shard_map const& m)
 {
-    return m.is_valid() &&
+    return m.is_valid() && m.placement >= placement_version::hashed &&
+           m.placement <= placement_version::even &&
            std::ranges::all_of(m.nodes, [](auto const& n) { return flaw_of(n).empty(); });
 }
 /// The planner copies these lists into the map, which must stay valid.
@@ -188,6 +298,10 @@ inline bool is_valid(map_answer const&)
 {
     return true;
 }
+inline bool is_valid(keeper_view const&)
+{
+    return true;
+}
 
 /// Returns nothing if the bytes are of another kind, or malformed. Later bytes are ignored.
 template <class T>
@@ -198,6 +312,12 @@ std::optional<T> decode(std::span<std::byte const> bytes)
         return std::nullopt;
     T value;
     io(value);
+    if constexpr (requires { additions(io, value); })
+        if (io.in.remaining() != 0 && io.in.u8() == additions_mark) {
+            additions(io, value);
+            if constexpr (std::same_as<T, shard_map>)
+                value.has_additions = true;
+        }
     return io.in.ok() && is_valid(value) ? std::optional(std::move(value)) : std::nullopt;
 }
 

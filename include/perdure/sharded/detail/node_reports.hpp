@@ -40,18 +40,24 @@ public:
         last_ = now;
         std::erase_if(all_,
                       [this](auto const& e) { return e.second.at < clock_ - report_lifetime; });
+        std::erase_if(rivals_, [this](auto const& r) { return r.second < clock_; });
     }
 
     /// @returns whether it says something new.
     bool add(member_id from, node_report r)
     {
         r.clock = 0;
+        r.stamp = 0;
         auto& e = all_[from];
         bool const is_new = e.number == 0 || e.report != r;
         e = {std::move(r), clock_, ++last_number_};
         return is_new;
     }
     void remove(member_id id) { all_.erase(id); }
+
+    /// Notes that another process claims this node's id. That expires like a report.
+    void add_rival(member_id id) { rivals_[id] = clock_ + report_lifetime; }
+    bool has_rival(member_id id) const { return rivals_.contains(id); }
 
     /// Null if that node is silent.
     node_report const* of(member_id id) const
@@ -78,6 +84,7 @@ private:
     };
 
     std::map<member_id, entry> all_;
+    std::map<member_id, std::chrono::nanoseconds> rivals_; ///< Until then.
     std::uint64_t last_number_ = 0;
     std::chrono::nanoseconds clock_{};
     std::optional<time_point> last_;

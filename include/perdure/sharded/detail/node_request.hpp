@@ -19,13 +19,14 @@
 namespace perdure::detail {
 
 struct node_request {
-    enum class kind : std::uint8_t { add = 1, drain = 2, set_weight = 3 };
+    enum class kind : std::uint8_t { add = 1, drain = 2, set_weight = 3, rebalance = 4 };
 
     kind what = kind::add;
     sharded_node node{};
     /// The only shard_map::nodes_version that it may change. A late repetition could otherwise undo
     /// a later change.
     std::uint64_t based_on = 0;
+    bool names_weight = false; ///< Even if it is the default. See completed_from; it is not sent.
 
     friend bool operator==(node_request const&, node_request const&) = default;
 };
@@ -61,6 +62,13 @@ inline std::size_t staying_nodes(shard_map const& map)
         std::ranges::count(map.nodes, false, &mapped_node::is_draining));
 }
 
+/// The nodes that can take a copy now, apart from one.
+inline std::size_t nodes_with_room(shard_map const& map, member_id without = 0)
+{
+    return static_cast<std::size_t>(std::ranges::count_if(
+        map.nodes, [without](mapped_node const& n) { return n.id != without && n.has_room(); }));
+}
+
 /// Whether so few first nodes, after the loss of their disks, could found a second cluster beside
 /// the others. See is_unsafe_founder.
 inline bool is_outnumbered(node_facts const& facts, std::size_t nodes) noexcept
@@ -78,10 +86,46 @@ inline bool is_in_effect(shard_map const& map, node_request const& c)
 {
     auto const* const n = map.node(c.node.id);
     if (c.what == node_request::kind::drain)
-        return !n || n->is_draining;
+        return n ? n->is_draining
+                 : !map.has_additions || std::ranges::contains(map.drained, c.node.id);
+    if (c.what == node_request::kind::rebalance)
+        return map.placement == placement_version::even;
     if (c.what == node_request::kind::set_weight)
         return n && n->weight == c.node.weight;
     return n && !n->is_draining && static_cast<sharded_node const&>(*n) == c.node;
+}
+
+/// A node that is added again keeps its zone and weight, unless the request names others.
+inline node_request completed_from(shard_map const& map, node_request c)
+{
+    auto const* const n = c.what == node_request::kind::add ? map.node(c.node.id) : nullptr;
+    if (n && c.node.zone.empty())
+        c.node.zone = n->zone;
+    if (n && c.node.weight == sharded_node().weight && !c.names_weight)
+        c.node.weight = n->weight;
+    return c;
+}
+
+/// Whether the drain lacks only nodes that are in the map, and may be starting just now.
+inline bool lacks_running_nodes(shard_map const& map, node_request const& c)
+{
+    auto const id = c.node.id;
+    return c.what == node_request::kind::drain && staying_nodes(map) > map.copies &&
+           nodes_with_room(map, id) < map.copies &&
+           std::ranges::any_of(map.shards, [id](auto const& g) { return has_node(g.voters, id); });
+}
+
+inline std::string objection_to_draining(shard_map const& map, node_request const& c)
+{
+    auto const name = node_name(c.node.id), copies = std::to_string(map.copies) + " copies";
+    if (!map.node(c.node.id))
+        return name + ", which it has never had; its status lists the nodes";
+    if (staying_nodes(map) <= map.copies)
+        return name + ", without which too few nodes are left for " + copies + "; add a node first";
+    if (lacks_running_nodes(map, c))
+        return name + ", without which too few nodes work for " + copies +
+               "; first bring the others back, or add a node";
+    return {};
 }
 
 inline std::string objection_to_adding(shard_map const& map, sharded_node const& added)
@@ -113,10 +157,13 @@ inline std::string objection_to(shard_map const& map, node_request const& c)
     case node_request::kind::add:
         return objection_to_adding(map, c.node);
     case node_request::kind::drain:
-        return staying_nodes(map) > map.copies
-                   ? ""
-                   : name + ", without which too few nodes are left for " +
-                         std::to_string(map.copies) + " copies; add a node first";
+        return objection_to_draining(map, c);
+    case node_request::kind::rebalance:
+        for (auto const& n : map.nodes)
+            if (n.own_address.empty()) // As the planner, it would move all copies back.
+                return "a new placement, because " + node_name(n.id) +
+                       " has not reported perdure 0.9.0 or later; upgrade and start it";
+        return {};
     case node_request::kind::set_weight:
         if (!map.node(c.node.id))
             return name + ", which is not in the cluster; add it";
@@ -132,6 +179,11 @@ inline void change_nodes(shard_map& map, node_request const& c)
     if (c.based_on != map.nodes_version || is_in_effect(map, c) || !objection_to(map, c).empty())
         return;
     ++map.nodes_version;
+    if (c.what == node_request::kind::rebalance) {
+        map.placement = placement_version::even;
+        return;
+    }
+    std::erase(map.drained, c.node.id);
     auto* n = map.node(c.node.id);
     if (!n)
         n = &*map.nodes.emplace(

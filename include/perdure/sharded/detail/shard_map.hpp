@@ -4,12 +4,15 @@
 #ifndef PERDURE_SHARDED_DETAIL_SHARD_MAP_HPP
 #define PERDURE_SHARDED_DETAIL_SHARD_MAP_HPP
 
+#include <perdure/durable/health.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/sharded/node.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <vector>
 
 namespace perdure::detail {
@@ -35,6 +38,21 @@ inline constexpr group_number map_group = 0xffff'ffff;
 inline constexpr std::uint32_t shards_max = 8192;
 inline constexpr std::uint32_t shard_copies_max = 5;
 inline constexpr std::uint32_t sharded_nodes_max = 1000;
+inline constexpr std::size_t drained_ids_max = 1000;
+
+/// The rule that says where the copies belong. See shard_placement.
+enum class placement_version : std::uint8_t { hashed = 1, even = 2 };
+
+constexpr std::uint64_t bit_of(problem_kind k) noexcept
+{
+    return std::uint64_t{1} << static_cast<unsigned>(k);
+}
+/// These problems last until a restart, so such a node counts as away.
+inline constexpr std::uint64_t failed_node_problems =
+    bit_of(problem_kind::disk_failed) | bit_of(problem_kind::stopped);
+/// A node with one of these problems gets no copies and no leaders.
+inline constexpr std::uint64_t unfit_node_problems =
+    failed_node_problems | bit_of(problem_kind::disk_full) | bit_of(problem_kind::disk_stalled);
 
 /// A node's report on itself, which the map passes on to all.
 struct node_facts {
@@ -50,8 +68,22 @@ struct mapped_node : sharded_node {
     bool is_silent = false;
     bool is_lost = false;
     node_facts facts{};
+    /// The address in its own options, as it has last reported it. Empty: unknown.
+    std::string own_address{};
+    /// Its disk had at least this stamp. A node raises that while it works, so a copy falls behind.
+    std::uint64_t stamp = 0;
+    bool has_rival = false; ///< Another process claims its id.
 
     bool takes_copies() const noexcept { return !is_draining && !is_lost; }
+    bool is_away() const noexcept
+    {
+        return is_silent || (facts.problems & failed_node_problems) != 0;
+    }
+    /// Whether it can take a copy now.
+    bool has_room() const noexcept
+    {
+        return takes_copies() && !is_silent && (facts.problems & unfit_node_problems) == 0;
+    }
 
     friend bool operator==(mapped_node const&, mapped_node const&) = default;
 };
@@ -88,7 +120,7 @@ struct mapped_group : group_facts {
  * Invariants (is_valid):
  * 1. It has an identity, at least one node, and 1 to shards_max shards.
  * 2. All ids ascend, and each group wants at least one node.
- * 3. Each wanted node is in the list of nodes.
+ * 3. Each wanted or awaited node is in the list of nodes.
  */
 struct shard_map {
     std::uint64_t identity = 0;
@@ -102,6 +134,14 @@ struct shard_map {
     std::vector<mapped_node> nodes{};
     mapped_group keepers{};
     std::vector<mapped_group> shards{};
+
+    /// False: it was written or passed on in version 1 of the format, which lacks the fields below
+    /// and the last three of each node.
+    bool has_additions = false;
+    placement_version placement = placement_version::hashed;
+    std::vector<member_id> drained{};    ///< The nodes that have left, the latest one last.
+    node_ids awaited{};                  ///< Moves wait for these nodes, which take no copy now.
+    std::vector<group_number> stopped{}; ///< The shards whose running copies have all stopped.
 
     std::uint32_t shard_count() const noexcept { return static_cast<std::uint32_t>(shards.size()); }
 
@@ -151,7 +191,9 @@ struct shard_map {
         return identity != 0 && copies >= 1 && copies <= shard_copies_max && !shards.empty() &&
                shards.size() <= shards_max && nodes.size() <= sharded_nodes_max &&
                ascends(nodes, &mapped_node::id) && is_sound(keepers) &&
-               std::ranges::all_of(shards, is_sound);
+               std::ranges::all_of(shards, is_sound) && ascends(stopped, std::identity()) &&
+               (stopped.empty() || stopped.back() < shards.size()) &&
+               std::ranges::all_of(awaited, [this](member_id id) { return node(id); });
     }
 
     friend bool operator==(shard_map const&, shard_map const&) = default;

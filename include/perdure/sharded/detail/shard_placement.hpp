@@ -10,6 +10,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/placement/cluster_node.hpp>
 #include <perdure/placement/placement_map.hpp>
+#include <perdure/sharded/detail/even_placement.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
@@ -56,7 +57,8 @@ inline std::size_t voters_for(shard_map const& map, group_number group)
                               : std::min<std::size_t>(map.copies, staying_nodes(map));
 }
 
-/// Where the copies belong: shard `n` is slot `n` of a placement_map. It depends only on the nodes.
+/// Where the copies belong. In the hashed placement, shard `n` is slot `n` of a placement_map, which
+/// depends only on the nodes. The even one also depends on where the copies are.
 class shard_placement {
 public:
     /// Calculates anew if the nodes have changed.
@@ -73,14 +75,21 @@ public:
                                           ? node_state::up
                                           : node_state::down});
         auto const keepers = number_of_keepers(map);
-        if (std::exchange(keeper_count_, keepers) == keepers && nodes == nodes_)
+        if (keeper_count_ == keepers && version_ == map.placement && nodes == nodes_)
             return;
+        keeper_count_ = keepers;
+        version_ = map.placement;
         nodes_ = nodes;
-        shards_ = owners(map, nodes, map.copies, map.shard_count());
+        shards_ = version_ == placement_version::even
+                      ? even_owners(map, nodes)
+                      : owners(map, nodes, map.copies, map.shard_count());
         for (auto& n : nodes)
             n.weight = 1; // The map is small, so a change of weights need not move it.
         keepers_ = owners(map, nodes, keepers, 1).front();
     }
+
+    /// A copy has gone elsewhere, so the next update starts from there.
+    void reconsider() { nodes_.clear(); }
 
     node_ids const& of(group_number group) const
     {
@@ -88,6 +97,20 @@ public:
     }
 
 private:
+    static std::vector<node_ids> even_owners(shard_map const& map,
+                                             std::vector<cluster_node> const& nodes)
+    {
+        std::vector<even_placement::place> places;
+        for (std::size_t i = 0; i != nodes.size(); ++i)
+            if (nodes[i].state == node_state::up)
+                places.push_back({map.nodes[i].id, zone_of(map.nodes[i]), map.nodes[i].weight});
+        std::vector<node_ids> present;
+        present.reserve(map.shards.size());
+        for (auto const& g : map.shards)
+            present.push_back(g.wanted);
+        return even_placement::of(places, map.copies, std::move(present));
+    }
+
     static std::vector<node_ids> owners(shard_map const& map,
                                         std::vector<cluster_node> const& nodes, std::size_t copies,
                                         std::uint32_t count)
@@ -110,12 +133,16 @@ private:
     std::vector<node_ids> shards_;
     node_ids keepers_;
     std::size_t keeper_count_ = 0;
+    placement_version version_ = placement_version::hashed;
 };
 
 /// The map that these options would found, without an identity.
 inline shard_map first_map(sharded_options const& o)
 {
-    shard_map map{.copies = o.copies, .has_own_group = o.coordination == nullptr};
+    shard_map map{.copies = o.copies,
+                  .has_own_group = o.coordination == nullptr,
+                  .has_additions = true,
+                  .placement = placement_version::even};
     for (auto const& n : o.nodes)
         map.nodes.push_back({n});
     std::ranges::sort(map.nodes, {}, &mapped_node::id);

@@ -5,11 +5,12 @@
 #define PERDURE_SHARDED_DETAIL_SHARD_PLANNER_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/health.hpp>
+#include <perdure/sharded/detail/map_facts.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
+#include <perdure/world/detail/host_port.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -18,16 +19,12 @@
 #include <map>
 #include <set>
 #include <span>
+#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
-
-constexpr std::uint64_t bit_of(problem_kind k) noexcept
-{
-    return std::uint64_t{1} << static_cast<unsigned>(k);
-}
 
 /* Compares where the shards are with where they belong, and writes the next steps into the map.
  *
@@ -53,20 +50,21 @@ public:
                    std::span<node_request const> changes)
     {
         now_ = reports.clock();
-        note_nodes(map, reports);
+        map.has_additions = true;
+        note_facts(map, reports);
         for (auto const& c : changes)
             change_nodes(map, c);
-        note_groups(map, reports);
+        note_addresses(map, reports);
         note_losses(map);
         placement_.update(map);
         ready_.clear();
         for (auto const& n : map.nodes)
-            if (auto const* const r = reports.of(n.id);
-                r && !r->is_closing && n.takes_copies() && (n.facts.problems & unfit) == 0)
+            if (auto const* const r = reports.of(n.id); r && !r->is_closing && n.has_room())
                 ready_.insert(n.id);
         if (!map.has_own_group && !placement_.of(map_group).empty())
             map.keepers.wanted = placement_.of(map_group);
         plan_moves(map);
+        note_awaited(map);
         plan_leaders(map);
         remove_drained(map);
         BOOST_ASSERT(map.is_valid());
@@ -81,53 +79,38 @@ private:
     static constexpr std::chrono::seconds hand_over_time{3};
     /// A group may reject its new leader, for example because its link is slow.
     static constexpr std::chrono::seconds hand_over_interval{30};
-    /// These problems last until a restart, so such a node counts as away.
-    static constexpr std::uint64_t failed =
-        bit_of(problem_kind::disk_failed) | bit_of(problem_kind::stopped);
-    /// A node with one of these problems gets no copies and no leaders.
-    static constexpr std::uint64_t unfit =
-        failed | bit_of(problem_kind::disk_full) | bit_of(problem_kind::disk_stalled);
-
-    static bool is_away(mapped_node const& n)
-    {
-        return n.is_silent || (n.facts.problems & failed) != 0;
-    }
 
     // -- facts
 
-    static void note_nodes(shard_map& map, node_reports const& reports)
+    /// Whether other machines can dial it.
+    static bool is_public(std::string const& address)
     {
-        for (auto& n : map.nodes) {
-            auto const* const r = reports.of(n.id);
-            n.is_silent = !r;
-            if (r)
-                n.facts = r->facts;
-        }
+        host_port at;
+        return at.parse(address) && at.port != 0 && at.host != "*" && at.host != "0.0.0.0" &&
+               at.host != "::";
     }
 
-    /// A leader's own word counts most. Of two leaders, the one that has reported last counts.
-    static void note_groups(shard_map& map, node_reports const& reports)
+    /// The map follows a node's own address, unless an operator has given it another. A claim must
+    /// last for a while, so that a rival has the time to show.
+    void note_addresses(shard_map& map, node_reports const& reports)
     {
-        for (auto const n : map.groups())
-            map.group(n)->leader = 0;
-        for (auto const id : reports.oldest_first())
-            for (auto const& c : reports.of(id)->copies) {
-                auto* const g = map.group(c.group);
-                if (!g || !g->involves(id))
+        auto const claims = std::exchange(claims_, {});
+        for (auto& n : map.nodes) {
+            auto const* const r = reports.of(n.id);
+            if (!r || n.has_rival || r->address == n.own_address)
+                continue;
+            if (n.own_address == n.address && is_public(r->address)) {
+                auto const since = claims_[n.id] = claims.contains(n.id) ? claims.at(n.id) : now_;
+                auto const has_it = [&](mapped_node const& other) {
+                    auto const* const own = reports.of(other.id);
+                    return other.id != n.id && own && own->address == r->address;
+                };
+                if (now_ - since < report_lifetime || std::ranges::any_of(map.nodes, has_it))
                     continue;
-                if (c.leader == id && c.facts.configuration != 0)
-                    note_configuration(*g, c.facts);
-                if (g->identity != 0 && (c.leader == id || g->leader == 0))
-                    g->leader = c.leader;
+                n.address = r->address;
             }
-    }
-    /// A restored group begins on one disk, so it takes no commands until all its founders vote.
-    static void note_configuration(mapped_group& g, group_facts const& facts)
-    {
-        if (g.identity == 0
-                ? facts.identity != 0 && facts.voters == g.wanted
-                : facts.identity == g.identity && facts.configuration >= g.configuration)
-            static_cast<group_facts&>(g) = facts;
+            n.own_address = r->address;
+        }
     }
 
     /// If many nodes are away, the cause is more likely the network, or a zone that will return.
@@ -139,12 +122,12 @@ private:
         for (auto const& n : map.nodes)
             if (!n.is_lost || involved.contains(n.id)) { // Not those that are replaced.
                 ++counted;
-                away += is_away(n);
+                away += n.is_away();
             }
         if (3 * away >= counted)
             away_since_.clear();
         for (auto& n : map.nodes) {
-            if (!is_away(n)) {
+            if (!n.is_away()) {
                 away_since_.erase(n.id);
                 n.is_lost = false;
             } else if (now_ - away_since_.try_emplace(n.id, now_).first->second >= replace_after_) {
@@ -169,10 +152,14 @@ private:
         auto const involved = involved_nodes(map);
         std::erase_if(map.nodes, [&](mapped_node const& n) {
             bool const leaves = n.is_draining && !involved.contains(n.id);
-            if (leaves)
+            if (leaves) {
                 away_since_.erase(n.id);
+                map.drained.push_back(n.id);
+            }
             return leaves;
         });
+        while (map.drained.size() > drained_ids_max)
+            map.drained.erase(map.drained.begin());
     }
 
     // -- moves
@@ -194,7 +181,7 @@ private:
             else
                 give_up_hopeless_move(map, g);
             for (auto const id : g.wanted)
-                if (!has_node(g.voters, id) && !is_away(*map.node(id))) {
+                if (!has_node(g.voters, id) && !map.node(id)->is_away()) {
                     ++transfers[id];
                     ++transfers[g.leader];
                 }
@@ -216,7 +203,7 @@ private:
             auto const& n = *map.node(id);
             return !n.takes_copies() &&
                    (!has_node(g.voters, id) ||
-                    (is_away(n) && !std::ranges::includes(g.wanted, g.voters)));
+                    (n.is_away() && !std::ranges::includes(g.wanted, g.voters)));
         };
         if (std::ranges::none_of(g.wanted, is_hopeless))
             return;
@@ -226,15 +213,34 @@ private:
             g.wanted = std::move(voters);
     }
 
+    /// A move needs all its wanted members. One that has not begun needs its newcomer.
+    void note_awaited(shard_map& map) const
+    {
+        map.awaited.clear();
+        for (auto const n : map.groups()) {
+            auto const& g = *map.group(n);
+            if (g.identity == 0)
+                continue;
+            for (auto const id : g.is_settled() ? placement_.of(n) : g.wanted)
+                if (auto const& node = *map.node(id); node.takes_copies() && !node.has_room() &&
+                                                      !(g.is_settled() && has_node(g.wanted, id)))
+                    insert_node(map.awaited, id);
+        }
+    }
+
     void begin_move(shard_map& map, group_number n, std::map<member_id, std::uint32_t>& transfers)
     {
         auto& g = *map.group(n);
         // A copy that must go does not wait for a silent node, which may never return.
         bool const must_leave = std::ranges::any_of(
             g.wanted, [&map](member_id id) { return !map.node(id)->takes_copies(); });
-        if (must_leave)
+        bool const takes_refuge =
+            must_leave && std::ranges::any_of(map.nodes, [](auto const& node) {
+                return node.is_silent && node.takes_copies();
+            });
+        if (takes_refuge)
             refuge_.update(map, true);
-        auto const& belongs = (must_leave ? refuge_ : placement_).of(n);
+        auto const& belongs = (takes_refuge ? refuge_ : placement_).of(n);
         auto const arrives = std::ranges::find_if(belongs, [&](member_id id) {
             return !has_node(g.wanted, id) && ready_.contains(id) && transfers[id] < moves_max_ &&
                    transfers[g.leader] < moves_max_ && next_move_[id] <= now_;
@@ -245,6 +251,8 @@ private:
                 return;
             newcomer = map.node(*arrives);
             insert_node(g.wanted, *arrives);
+            if (!has_node(placement_.of(n), *arrives))
+                placement_.reconsider();
             ++transfers[*arrives];
             ++transfers[g.leader];
             next_move_[*arrives] = now_ + move_interval;
@@ -253,7 +261,7 @@ private:
         // keeps the shard spread between its moves.
         auto const urgency = [&](member_id id) {
             auto const& node = *map.node(id);
-            return std::tuple(!has_node(belongs, id), !node.takes_copies(), is_away(node),
+            return std::tuple(!has_node(belongs, id), !node.takes_copies(), node.is_away(),
                               newcomer && node.zone == newcomer->zone);
         };
         if (g.wanted.size() > voters_for(map, n))
@@ -302,6 +310,7 @@ private:
     shard_placement refuge_;    ///< Without the silent nodes.
     std::set<member_id> ready_; ///< The nodes that can take a copy or lead now.
     std::map<member_id, duration> away_since_;
+    std::map<member_id, duration> claims_; ///< Since then a node has reported a new address.
     std::map<member_id, duration> next_move_;
     std::vector<duration> handed_over_; ///< By shard.
 };

@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/clients/client_engine.hpp>
+#include <perdure/sharded/detail/node_measurements.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/key.hpp>
 #include <perdure/sharded/options.hpp>
@@ -70,6 +71,7 @@ public:
     virtual void change(node_request, waiting<>) = 0;
 
     virtual sharded_status status() = 0;
+    virtual node_measurements measurements() const = 0;
     virtual std::string address() const = 0;
     virtual void observe(std::weak_ptr<copy_observer>) = 0;
     /// Calls `f` for each open copy of a shard.

@@ -7,19 +7,24 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/config.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/any_coordination.hpp>
 #include <perdure/replicated/detail/group/log/memory_share.hpp>
 #include <perdure/replicated/memory_budget.hpp>
+#include <perdure/sharded/detail/call_meter.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/copy_rules.hpp>
+#include <perdure/sharded/detail/copy_survey.hpp>
 #include <perdure/sharded/detail/map_keeper.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/node_copies.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
+#include <perdure/sharded/detail/node_health.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/detail/shard_planner.hpp>
@@ -77,6 +82,8 @@ public:
           first_(first_map(options_)),
           link_(world, options_, first_.keepers.wanted, *this),
           router_(world, options_, types),
+          meter_(new_shared<call_meter<World>>(world)),
+          apply_version_(types.forms().apply),
           alarm_(world)
     {
     }
@@ -138,9 +145,12 @@ public:
     void execute(waiting_operation& who, any_command& command, std::nullptr_t,
                  shard_key key) override
     {
-        router_.execute(who, command, key);
+        router_.execute(meter_->timed(who, command), command, key);
     }
-    void query(shard_key key, shard_query q) override { router_.query(key, std::move(q)); }
+    void query(shard_key key, shard_query q) override
+    {
+        router_.query(key, meter_->timed(std::move(q)));
+    }
     void count_shards(std::function<void(error_code, std::uint32_t)> f) override
     {
         router_.count_shards(std::move(f));
@@ -154,13 +164,22 @@ public:
 
     sharded_status status() override
     {
-        auto s = link_.map() ? status_of(*link_.map(), link_.is_current()) : sharded_status();
+        auto s = link_.map() ? status_of(*known_map(), link_.is_current()) : sharded_status();
         s.self = options_.self;
         if (life_.is(phase::open))
             check_health();
-        if (life_.is(phase::open))
+        if (life_.is(phase::open)) {
             s.problems = problems_.all();
+            s.ready = is_ready(s.problems);
+            s.unproved_peers = unproved_peers(options_, link_.peers(), link_.map().get());
+        }
         return s;
+    }
+    node_measurements measurements() const override
+    {
+        node_measurements m{meter_->commands, meter_->queries, {}, copies_->elections()};
+        survey_.measure(copies_->all(), m);
+        return m;
     }
     void observe(std::weak_ptr<copy_observer> observer) override
     {
@@ -179,6 +198,8 @@ private:
     static constexpr std::chrono::milliseconds shortest_step{20}, busy_step{100};
     /// The election of a planner takes less.
     static constexpr std::chrono::seconds map_overdue{15};
+    /// A founding, and a node that adds itself, take less.
+    static constexpr std::chrono::seconds start_overdue{30};
     static constexpr std::chrono::seconds measurement_interval{5};
 
     // -- opening and closing
@@ -199,6 +220,11 @@ private:
         first_.is_restored = found.is_restored;
         founding_ = founding_digest(first_);
         stored_version_ = found.map ? found.map->version : 0;
+        if (auto const* const own = found.map ? found.map->node(options_.self) : nullptr)
+            stamp_ = std::max<std::uint64_t>(own->stamp, 1);
+        if (auto const conflict = found.map ? conflict_of_shards(options_, *found.map) : "";
+            !conflict.empty())
+            return end(explained(asio::error::invalid_argument, "this node, which " + conflict));
         if (found.map && !link_.adopt(std::move(*found.map), true))
             return end(explained(errc::wrong_cluster, "the directory " + options_.directory +
                                                           ", whose cluster `joins` does not name"));
@@ -286,6 +312,8 @@ private:
                  (founds && has_node(first_.keepers.wanted, options_.self))))
                 copies_->open_map_group(first_);
             copies_->step(map.get(), link_.is_current());
+            is_stamp_due_ = survey_.step(copies_->all(), world_.now()) || is_stamp_due_;
+            follow_membership();
             store_map();
             follow_volume();
         }
@@ -314,17 +342,50 @@ private:
     {
         node_report r{.founding = may_found() ? founding_ : 0,
                       .is_closing = life_.close_requested(),
-                      .facts = own_facts(),
-                      .copies = copies_->reports()};
-        for (auto const& p : copy_problems())
-            r.facts.problems |= bit_of(p.kind);
-        r.facts.problems &= ~bit_of(problem_kind::process_paused);
+                      .facts = facts_of(options_),
+                      .copies = copies_->reports(),
+                      .stamp = stamp_};
+        if (options_.self == 0)
+            return r;
+        auto const& listed = *listed_node(options_, options_.self);
+        r.address = listed.address;
+        if (adds_itself() && link_.is_current() && copies_->all().empty())
+            r.changes.push_back({node_request::kind::add, listed, link_.map()->nodes_version});
+        auto const problems = own_problems();
+        r.details = {.release = PERDURE_VERSION_MAJOR * 1'000'000 + PERDURE_VERSION_MINOR * 1'000 +
+                                PERDURE_VERSION_PATCH,
+                     .apply_version = apply_version_,
+                     .is_ready = is_ready(problems),
+                     .needed_keys = survey_.needed_keys()};
+        add_health(r, problems, copies_->all());
+        add_security(r.details, options_, link_.peers(), link_.map().get());
         return r;
     }
-    node_facts own_facts() const
+
+    // -- this node in the map
+
+    void follow_membership()
     {
-        bool const could_found = options_.joins == 0 && options_.nodes.size() <= 2;
-        return {.founders = static_cast<std::uint8_t>(could_found ? options_.nodes.size() : 0)};
+        auto const* const map = link_.map().get();
+        bool const is_member = map && map->node(options_.self);
+        was_member_ = was_member_ || (is_member && link_.is_current());
+        has_caught_up_ =
+            is_member &&
+            (has_caught_up_ ||
+             has_caught_up(*map, options_.self, copies_->all(),
+                           link_.is_current() && world_.now() - *started_at_ > map_overdue));
+    }
+    bool is_ready(std::vector<health_problem> const& problems) const
+    {
+        return life_.is(phase::open) && !life_.close_requested() &&
+               (options_.self == 0 ? link_.map() != nullptr : has_caught_up_) &&
+               !find_problem(problems, problem_kind::disk_failed);
+    }
+    bool adds_itself() const
+    {
+        auto const* const map = link_.map().get();
+        return options_.adds_itself && options_.self != 0 && map && !map->node(options_.self) &&
+               !was_member_ && !life_.close_requested();
     }
 
     // -- the map
@@ -375,26 +436,37 @@ private:
     }
 
     /// The file lets a restarted node serve while the map's store is away. If a write fails, the
-    /// next step tries again.
+    /// next step tries again. Each write raises the disk's stamp, so a process that the map does not
+    /// know at this address writes none.
     void store_map()
     {
-        if (is_storing_ || !link_.map() || link_.map()->version == stored_version_ ||
-            world_.now() < next_store_)
+        if (is_storing_ || !link_.map() || world_.now() < next_store_ ||
+            (link_.map()->version == stored_version_ && !is_stamp_due_))
             return;
+        auto map = *link_.map();
+        auto* const own = map.has_additions ? map.node(options_.self) : nullptr;
+        if (own && !own->own_address.empty() &&
+            own->own_address != listed_node(options_, options_.self)->address)
+            return;
+        if (own)
+            own->stamp = (std::max)(own->stamp, stamp_) + 1;
+        is_stamp_due_ = false;
         is_storing_ = true;
         next_store_ = world_.now() + std::chrono::milliseconds(report_interval) / 4;
         this->file_job(
             [path = options_.directory, is_restored = first_.is_restored,
-             bytes = node_directory::encode_map_file(options_.self, link_.encoded_map())](
+             bytes = node_directory::encode_map_file(options_.self, node_message::encode(map))](
                 any_files& files, error_code& ec) {
                 write_small_file(files, path, node_directory::map_file, bytes, ec);
                 if (error_code gone; !ec && is_restored)
                     files.remove(path + '/' + node_directory::restored_mark, gone);
             },
-            [this, version = link_.map()->version](error_code ec) {
+            [this, version = map.version, stamp = own ? own->stamp : stamp_](error_code ec) {
                 is_storing_ = false;
-                if (!ec)
-                    stored_version_ = version;
+                if (ec)
+                    return;
+                stored_version_ = version;
+                stamp_ = stamp;
             });
     }
 
@@ -428,42 +500,33 @@ private:
 
     // -- problems
 
-    /// The map shows some kinds better. After a hand-over, a backup waits for the old leader's lock.
-    bool concerns_node(health_problem const& p) const
+    /// The map with the facts that this node has evidence for. Precondition: there is a map.
+    std::shared_ptr<shard_map const> known_map() const
     {
-        using enum problem_kind;
-        bool const has_lasted = p.lasted >= std::chrono::seconds(10);
-        if (p.kind == backup_failed && p.cause == errc::locked)
-            return has_lasted;
-        if (p.kind == member_unreachable) { // Only the copies know of a bad link between two nodes.
-            auto const* const other = link_.is_current() ? link_.map()->node(p.member) : nullptr;
-            return has_lasted && other && !other->is_silent;
-        }
-        return p.kind != no_leader && p.kind != not_a_member && p.kind != unsafe_founder;
+        if (link_.is_evidence())
+            return link_.map();
+        auto heard = link_.map_as_heard();
+        add_own_facts(heard, options_.self, copies_->all());
+        return new_shared<shard_map>(std::move(heard));
     }
-    /// One for each kind, from the first copy that has it.
-    std::vector<health_problem> copy_problems() const
+
+    /// Those that it reports to the keepers, because no other node can know them.
+    std::vector<health_problem> own_problems() const
     {
-        using enum problem_kind;
-        std::vector<health_problem> all;
-        for (auto const& [n, c] : copies_->all()) {
-            if (c.failure && !find_problem(all, stopped))
-                all.push_back(make_problem(
-                    stopped, "cannot open its copy " + name_of_group(n),
-                    "remove the cause, or delete that directory to fetch it again", c.failure));
-            if (c.at != shard_copy::phase::open)
-                continue;
-            for (auto const& p : c.status.problems)
-                if (concerns_node(p) && !find_problem(all, p.kind, p.member)) {
-                    all.push_back(p);
-                    all.back().text += ", in " + name_of_group(n);
-                }
-        }
+        auto all = copy_problems(copies_->all(), link_.is_current() ? link_.map().get() : nullptr);
+        if (link_.map())
+            add_option_problems(options_, *link_.map(), all);
         return all;
     }
 
     health_problem lack_of_map() const
     {
+        if (auto const refused = link_.refusals(); !refused.empty()) {
+            auto p = refusal_problem(problem_kind::no_leader, refused.front());
+            p.text.insert(0, "has no map, and ");
+            p.cause = {}; // A problem keeps the text of its first cause, and this one outlasts it.
+            return p;
+        }
         std::string why = "no node answers that has one";
         if (may_found() && has_node(first_.keepers.wanted, options_.self))
             why = missing_founders().empty()
@@ -477,20 +540,20 @@ private:
 
     std::vector<health_problem> find_problems() const
     {
-        auto all = copy_problems();
-        auto const* const map = link_.map().get();
-        if (!map) {
+        auto all = own_problems();
+        if (!link_.map()) {
             all.push_back(lack_of_map());
             return all;
         }
+        auto const map = known_map();
+        for (auto const& refused : link_.refusals()) {
+            all.push_back(refusal_problem(problem_kind::member_unreachable, refused));
+            all.back().member = refused.peer;
+        }
         std::vector<std::uint32_t> leaderless;
         for (group_number n = 0; n != map->shards.size(); ++n) {
-            auto const& g = map->shards[n];
-            auto const own = copies_->all().find(n);
-            bool const knows = own != copies_->all().end() && has_node(g.voters, options_.self) &&
-                               own->second.at == shard_copy::phase::open &&
-                               !find_problem(own->second.status.problems, problem_kind::stopped);
-            if (knows ? own->second.status.leader == 0 : g.leader == 0)
+            auto const* const own = voting_copy(*map, n, options_.self, copies_->all());
+            if ((own ? own->status.leader : map->shards[n].leader) == 0)
                 leaderless.push_back(n);
         }
         add_map_problems(*map, leaderless, all);
@@ -502,14 +565,38 @@ private:
                     list_text(map->keepers.wanted),
                 keeper_->failure()));
         if (options_.self != 0 && !map->node(options_.self))
-            all.push_back(make_problem(problem_kind::not_a_member,
-                                       "is drained or not added yet, so it acts as a client",
-                                       "stop it, or add it on a node or with perdure-ctl"));
-        else if (options_.self != 0 && is_outnumbered(own_facts(), map->nodes.size()))
-            all.push_back(make_problem(problem_kind::unsafe_founder,
-                                       "could found a second cluster if it lost its disk",
-                                       joins_remedy(*map, options_.self)));
+            all.push_back(lack_of_place(*map));
         return all;
+    }
+
+    health_problem lack_of_place(shard_map const& map) const
+    {
+        auto const problem = [](std::string const& text, std::string remedy) {
+            return make_problem(problem_kind::not_a_member, text + ", so it acts as a client",
+                                std::move(remedy));
+        };
+        if (adds_itself()) {
+            auto const why = objection_to_adding(map, *listed_node(options_, options_.self));
+            return problem("is not added yet",
+                           why.empty() ? "it adds itself once its old copies are deleted"
+                                       : "the cluster refuses " + why);
+        }
+        if (options_.adds_itself)
+            return problem("is drained", "stop it; at its next start it adds itself again");
+        return problem("is drained or not added yet",
+                       "stop it, or add it on a node or with perdure-ctl");
+    }
+
+    /// Whether it is founding the cluster or entering it, and nothing holds that up.
+    bool starts_normally() const
+    {
+        auto const* const map = link_.map().get();
+        if (world_.now() - *started_at_ > start_overdue)
+            return false;
+        if (!map)
+            return missing_founders().empty();
+        return adds_itself() || (std::ranges::contains(map->shards, 0U, &mapped_group::identity) &&
+                                 std::ranges::none_of(map->nodes, &mapped_node::is_silent));
     }
 
     void check_health()
@@ -518,7 +605,7 @@ private:
         for (auto& event : problems_.update({find_problems()}, world_.now()))
             if (hook)
                 run_on(executor_, on_loop([&hook, event = std::move(event)] { hook(event); }));
-        if (!hook && prints_problems(world_))
+        if (!hook && prints_problems(world_) && !starts_normally())
             for (auto const& line : problems_.take_lines())
                 print_problem(options_.self == 0 ? "a client" : options_.directory, line);
     }
@@ -528,9 +615,12 @@ private:
     std::uint64_t founding_ = 0; ///< Its digest.
     node_link<World> link_;
     shard_router<World> router_;
+    std::shared_ptr<call_meter<World>> meter_;
+    std::uint8_t apply_version_;
     std::shared_ptr<map_keeper<World>> keeper_;
     std::shared_ptr<node_copies<World>> copies_;
     std::shared_ptr<coordination_service> users_store_;
+    copy_survey survey_;
     problem_list problems_;
 
     life_cycle life_;
@@ -539,7 +629,11 @@ private:
     error_code opening_failure_;
     std::shared_ptr<any_files::file> lock_;
     bool has_shards_ = false; ///< The directory had copies of shards at the opening.
+    bool was_member_ = false; ///< A current map has had this node since then.
+    bool has_caught_up_ = false;
     bool is_storing_ = false;
+    std::uint64_t stamp_ = 0;          ///< Of the map in the directory. See mapped_node::stamp.
+    bool is_stamp_due_ = false;        ///< The copies have changed since.
     std::uint64_t stored_version_ = 0; ///< Of the map in the directory.
     time_point next_store_{};
     std::optional<time_point> next_measurement_; ///< Only for the default budget.
