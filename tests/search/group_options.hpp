@@ -102,6 +102,7 @@ inline void draw(run const& r, cluster& c, perdure::replicated_client_options& o
     // Not drawn: prefers_followers, because failovers already send queries to all members.
     r.draw("client.hedges", o.hedges, {true});
     r.draw("client.under_way_max", o.under_way_max, {1, 4});
+    r.draw("client.bytes_waiting_max", o.bytes_waiting_max, {1, 2'000});
     r.draw("client.id", o.id, {100});
     draw(r, c, o.network);
 }

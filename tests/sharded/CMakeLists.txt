@@ -1,4 +1,5 @@
 perdure_test(calls.cpp PARTS sharded simulation LABELS sim)
+perdure_test(waiting.cpp PARTS sharded simulation LABELS sim)
 perdure_test(moves.cpp PARTS sharded simulation LABELS sim)
 if(PERDURE_SANITIZER STREQUAL "address") # Its fleets take about forty times as long then.
   set_tests_properties(sharded/moves PROPERTIES TIMEOUT 3600)

@@ -256,6 +256,7 @@ private:
         constexpr std::size_t beside = std::size_t(1) << 20;
         o.consensus.command_bytes_max = redis::word_max + beside;
         o.consensus.bytes_waiting_max = 2 * o.consensus.command_bytes_max;
+        o.bytes_waiting_max = 2 * o.consensus.bytes_waiting_max;
         o.network.message_bytes_max = redis::word_max + 2 * beside;
         return o;
     }

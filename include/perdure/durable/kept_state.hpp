@@ -60,7 +60,8 @@ public:
      *  @par Errors                      closed: not open. unavailable: no majority confirmed it in
      *                                   time. query_threw: `f` threw; if a
      *                                   boost::system::system_error, its code. apply_threw: the
-     *                                   state may be half changed; see state_machine.
+     *                                   state may be half changed; see state_machine. overloaded: 256 MiB
+     *                                   of queries wait. Each counts 512 bytes, and its `args`.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends; `f` may still be
      *                                   called. A query of a database is interrupted.
      */

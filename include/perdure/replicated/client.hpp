@@ -53,7 +53,7 @@ namespace perdure {
  *                      state; cannot_decode, wrong_type: its commands are of another type.
  *                      timed_out: it may have taken effect, or may still; async_execute_once
  *                      settles it. result_forgotten: it took effect, and its result is not known.
- *  @par Memory         the calls that wait, and a connection to each member.
+ *  @par Memory         replicated_client_options::bytes_waiting_max, and a connection to each member.
  *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
  *                      must be a strand if several threads run the loop.
  *
@@ -87,7 +87,7 @@ public:
      *  @par Completion signature        void(error_code, R): R is the query's result
      *  @par Errors                      unavailable: no member with a majority answered in time.
      *                                   unsupported_version: the member's program does not list it.
-     *                                   query_threw. too_large. cannot_decode: the
+     *                                   query_threw. too_large. overloaded. cannot_decode: the
      *                                   member's query has other types.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends. The member learns of
      *                                   that, as of a timeout, so that a database can drop the query.

@@ -25,7 +25,8 @@ class memory_share;
  *  while these snapshots are written, and if they fail.
  *
  *  Commands that wait for their commit get the last quarter, and each counts 512 bytes more than
- *  its size. Beyond that, groups that have such commands refuse more with errc::overloaded. The
+ *  its size. Beyond that, groups refuse more with errc::overloaded, but each may still have one
+ *  command, or its equal part of a further 16th. So a group without a quorum stops no other. The
  *  limits of each group's own options apply too. States and the queues of connections do not count.
  *
  *  @par Thread safety  Distinct objects: safe. One object: its groups must run on one executor, and

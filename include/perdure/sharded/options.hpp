@@ -13,6 +13,7 @@
 #include <perdure/sharded/node.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -82,6 +83,15 @@ struct sharded_options {
     /// Too high: moves take more of the network and the disk from calls.
     /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
+
+    /** The most bytes of calls that wait for their answers, apart from the commands at this node's own
+     *  copies, which `memory` limits. Each counts 512 bytes more than its encoded size. More calls are
+     *  refused with errc::overloaded. One of several shards gets at most half, so that a dead one leaves
+     *  room for the others.
+     *
+     *  Too high: an outage takes more memory. Too low: bursts are refused.
+     */
+    std::size_t bytes_waiting_max = std::size_t{256} << 20;
 };
 
 } // namespace perdure

@@ -71,7 +71,8 @@ struct shard_result {
  *                      order. The errors are those of basic_replicated_client, and `closed`.
  *  @par Failures       A shard works while a majority of its copies do. Calls need neither the
  *                      map's store nor a current map.
- *  @par Memory         the states of this node's copies, and sharded_options::memory.
+ *  @par Memory         the states of this node's copies, sharded_options::memory, and
+ *                      sharded_options::bytes_waiting_max.
  *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor,
  *                      which must be a strand if several threads run the loop.
  *

@@ -955,7 +955,7 @@ TEST_CASE("client: a full send queue does not multiply the encoding", "[replicat
         c.async_execute(document{std::string(20'000, 'x'), &encodings},
                         [&](error_code ec, int) { done += ec ? 0 : 1; });
     CHECK(g.machines.run_until([&] { return done == 20; }, 6s));
-    CHECK(encodings <= 40);
+    CHECK(encodings <= 60); // One of each measures it, and one finds the queue full.
 }
 
 TEST_CASE("client: a command stays with an overloaded leader while that leads",

@@ -5,9 +5,12 @@
 #define PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/detail/state_source.hpp>
@@ -119,6 +122,24 @@ public:
                                 shared_function<bool()> const& /*is_wanted*/ = {})
     {
     }
+    /// Makes the handler of a program's query, for one of these two. The query counts until that is
+    /// destroyed. If too many wait, it calls `f(overloaded)` instead, and returns null.
+    /// @param bytes  of the query's arguments
+    template <class F>
+    shared_function<void(error_code)> admit_query(std::size_t bytes, F f)
+    {
+        if (auto counted = queries_->admit(bytes))
+            return [f = std::move(f), counted = std::move(counted)](error_code ec) mutable { f(ec); };
+        f(overloaded_by(command_limit::waiting_queries));
+        return nullptr;
+    }
+    /// when_current() for a program's query, which may be refused: see admit_query().
+    template <class F>
+    void query(std::size_t bytes, F f)
+    {
+        if (auto admitted = admit_query(bytes, std::move(f)))
+            when_current(std::move(admitted));
+    }
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual void close(arriving<>&) = 0;
     /// The owner was destroyed. Aborts waiting operations, and ignores later reports from the log
@@ -152,6 +173,9 @@ protected:
     state_source* source_ = nullptr;
     shared_function<void(error_code)> changed_;
     fifo<std::weak_ptr<state_engine>> beside_; ///< The engines of the named states.
+
+private:
+    std::shared_ptr<waiting_calls> queries_ = new_shared<waiting_calls>(std::size_t{256} << 20);
 };
 
 /// A named state on the same log as this engine's.

@@ -16,6 +16,7 @@
 #include <boost/asio/deferred.hpp>
 
 #include <concepts>
+#include <cstddef>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -48,23 +49,36 @@ auto bind_query(F f, Args&&... args)
         return [](State const&) { return 0; };
 }
 
+/// The memory of a query's argument, as far as its type shows that.
+template <class T>
+std::size_t bytes_of_argument([[maybe_unused]] T const& argument)
+{
+    if constexpr (requires { std::size_t{argument.size()} * sizeof(typename T::value_type); })
+        return argument.size() * sizeof(typename T::value_type);
+    else
+        return sizeof(T);
+}
+
 template <class State, class Result, class Engine, class F, class Waiting>
-void query_database(Engine& e, F f, Waiting const& who)
+void query_database(Engine& e, F f, std::size_t bytes, Waiting const& who)
 {
     auto const result = std::make_shared<std::optional<Result>>();
-    e.query_database(
-        [result, f = std::move(f)](any_state const& s) mutable {
-            result->emplace(std::invoke(f, static_cast<typed_state<State> const&>(s).value));
-        },
-        [result, who](error_code ec) {
-            who->complete_all(ec, ec ? Result() : std::move(**result));
-        },
-        [who] { return !who->empty(); });
+    auto const done = e.admit_query(bytes, [result, who](error_code ec) {
+        who->complete_all(ec, ec ? Result() : std::move(**result));
+    });
+    if (done)
+        e.query_database(
+            [result, f = std::move(f)](any_state const& s) mutable {
+                result->emplace(std::invoke(f, static_cast<typed_state<State> const&>(s).value));
+            },
+            done, [who] { return !who->empty(); });
 }
 
 /// Calls `f(state_of(engine))` when the state is current, and completes with its result.
+/// @param bytes  of the arguments that `f` holds
 template <class Engine, class StateOf, class F, class Token>
-auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&& token)
+auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&& token,
+           std::size_t bytes = 0)
 {
     using result = std::decay_t<std::invoke_result_t<F&, decltype(state_of(*engine))>>;
     static_assert(std::is_default_constructible_v<result>,
@@ -76,10 +90,10 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
             using state = std::remove_cvref_t<std::invoke_result_t<StateOf, Engine&>>;
             if constexpr (requires { e.gate(); })
                 who->complete_through(e.gate());
-            if constexpr (database_state<state>)
-                query_database<state, result>(e, std::move(f), who);
-            else
-                e.when_current([&e, state_of, who, f = std::move(f)](error_code ec) mutable {
+            if constexpr (database_state<state>) {
+                query_database<state, result>(e, std::move(f), bytes, who);
+            } else {
+                auto run = [&e, state_of, who, f = std::move(f)](error_code ec) mutable {
                     try {
                         if (!ec)
                             return who->complete_all({}, std::invoke(f, state_of(e)));
@@ -87,7 +101,9 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
                         ec = code_of(std::current_exception(), errc::query_threw);
                     }
                     who->complete_all(ec, result());
-                });
+                };
+                e.query(bytes, std::move(run));
+            }
         },
         std::forward<Token>(token));
 }
@@ -114,10 +130,11 @@ auto query_with_arguments(std::shared_ptr<Engine> const& engine, StateOf state_o
                           Args&&... args)
 {
     auto const start = [&]<class Token, class... Values>(Token&& token, Values&&... values) {
+        auto const bytes = (std::size_t{0} + ... + detail::bytes_of_argument(values));
         return detail::query(
             engine, state_of,
             detail::bind_query<State>(std::move(f), std::forward<Values>(values)...),
-            std::forward<Token>(token));
+            std::forward<Token>(token), bytes);
     };
     if constexpr (query_and_token<F, State, std::decay_t<Args>&...>)
         return detail::with_token_first(start, std::forward<Args>(args)...);

@@ -7,7 +7,11 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/thrown.hpp>
@@ -46,6 +50,9 @@ namespace perdure::detail {
  * ordinary client of the shard's group. The client retries, and follows the group's members, so a
  * stale map costs only time. Calls wait here while there is no map, or their shard is not founded.
  *
+ * All calls count in one waiting_calls, apart from commands at an own copy, which count in the
+ * node's memory_budget.
+ *
  * The clients have their own connections, because a process cannot be a member and a client of one
  * group on the same ones.
  */
@@ -57,6 +64,7 @@ public:
         : world_(std::move(world)),
           options_(options),
           types_(std::move(types)),
+          limit_(new_shared<waiting_calls>(options.bytes_waiting_max)),
           commands_(std::make_shared<waiting_state>(world_.get_executor()))
     {
         if (options.self !=
@@ -80,7 +88,9 @@ public:
         if (!commands_->attached())
             return who.destroy(); // Nothing can complete any more.
         commands_->waiters.push_back(who);
-        wait(key, [this, &who, &command, key](error_code ec) {
+        error_code later; // The route reports a command that cannot be encoded.
+        auto const bytes = encode_command(types_, command, std::nullopt, 0, nullptr, later).size();
+        wait(key, bytes, [this, &who, &command, key](error_code ec) {
             if (!commands_->attached() || ec == asio::error::operation_aborted)
                 return;
             commands_->waiters.remove(who);
@@ -95,11 +105,12 @@ public:
     {
         auto* const r = find(key);
         if (r && r->copy)
-            return query_copy(*r->copy, std::move(q));
+            return query_copy(*r->copy, key, std::move(q));
         if (r)
             return r->client->query(q.number, std::move(q.arguments), std::move(q.answer),
                                     std::move(q.is_wanted));
-        wait(key, [this, key, q = std::move(q)](error_code ec) mutable {
+        auto const bytes = q.arguments.size();
+        wait(key, bytes, [this, key, q = std::move(q)](error_code ec) mutable {
             ec ? q.answer(ec, {}) : query(key, std::move(q));
         });
     }
@@ -108,7 +119,7 @@ public:
     {
         if (map_ && !refusal_)
             return f({}, map_->shard_count());
-        wait(std::nullopt,
+        wait(std::nullopt, 0,
              [this, f = std::move(f)](error_code ec) { f(ec, ec ? 0 : map_->shard_count()); });
     }
 
@@ -119,6 +130,7 @@ public:
         auto const before = std::exchange(map_, std::move(map));
         auto const now = world_.now();
         routes_.resize(map_ ? map_->shards.size() : 0);
+        limit_->divide(routes_.size());
         for (group_number n = 0; n != routes_.size(); ++n) {
             auto& r = routes_[n];
             auto const own = copies.find(n);
@@ -132,8 +144,12 @@ public:
             else if (before != map_ && members_of(*before, n) != members_of(*map_, n))
                 set_members(*r.client, n);
         }
-        for (auto& w : std::exchange(waiting_, {})) {
-            if (w.key ? find(*w.key) != nullptr : map_ != nullptr)
+        auto all = std::exchange(waiting_, {});
+        for (auto& w : all) // Calls that came before the map count as one shard's, and would fill it.
+            if (is_ready(w))
+                w.counted = {};
+        for (auto& w : all) {
+            if (!w.counted)
                 w.resume({});
             else if (now >= w.deadline)
                 w.resume(explained(errc::unavailable,
@@ -172,11 +188,11 @@ private:
         std::optional<shard_key> key; ///< Without one, it waits only for the map.
         time_point deadline;
         shared_function<void(error_code)> resume;
+        waiting_calls::ticket counted;
     };
 
     /// An idle client goes, so that an idle node has no connections to the whole fleet.
     static constexpr std::chrono::minutes client_lifetime{1};
-    static constexpr std::size_t waiting_max = 65536;
 
     static std::vector<member_address> members_of(shard_map const& map, group_number n)
     {
@@ -211,32 +227,46 @@ private:
                 return nullptr;
             o.network.on_event = nullptr;
             r.client = make_client_engine(world_, o, types_);
+            r.client->share_limit(limit_, n);
             set_members(*r.client, n);
         }
         r.was_used = true;
         return &r;
     }
 
-    void wait(std::optional<shard_key> key, shared_function<void(error_code)> resume)
+    bool is_ready(waiting_call const& w) { return w.key ? find(*w.key) != nullptr : map_ != nullptr; }
+
+    waiting_calls::ticket admit(std::optional<shard_key> key, std::size_t bytes)
+    {
+        return limit_->admit(bytes, key && map_ ? key->shard(map_->shard_count()) : 0);
+    }
+
+    void wait(std::optional<shard_key> key, std::size_t bytes,
+              shared_function<void(error_code)> resume)
     {
         if (refusal_)
-            resume(refusal_);
-        else if (waiting_.size() >= waiting_max)
-            resume(explained(errc::overloaded, "65536 calls wait for the map or their shards"));
-        else
-            waiting_.push_back({key, after(world_.now(), options_.patience), std::move(resume)});
+            return resume(refusal_);
+        auto counted = admit(key, bytes);
+        if (!counted)
+            return resume(overloaded_by(command_limit::waiting_calls));
+        waiting_.push_back(
+            {key, after(world_.now(), options_.patience), std::move(resume), std::move(counted)});
     }
 
     /// Arguments and results pass through their bytes here too, so that no node gives another answer.
-    void query_copy(state_engine& copy, shard_query q)
+    void query_copy(state_engine& copy, shard_key key, shard_query q)
     {
+        auto counted = admit(key, q.arguments.size());
+        if (!counted)
+            return q.answer(overloaded_by(command_limit::waiting_calls), {});
         auto const result = std::make_shared<memory_sink>();
         auto read = [result, function = types_.query, number = q.number,
                      arguments = std::move(q.arguments)](any_state const& s) {
             memory_source in(arguments);
             function(s, number, in, *result);
         };
-        auto done = [result, answer = std::move(q.answer)](error_code ec) {
+        auto done = [result, answer = std::move(q.answer),
+                     counted = std::move(counted)](error_code ec) {
             answer(ec, result->bytes());
         };
         if (types_.database)
@@ -259,6 +289,7 @@ private:
     std::shared_ptr<shard_map const> map_;
     std::vector<route> routes_; ///< By shard.
     std::deque<waiting_call> waiting_;
+    std::shared_ptr<waiting_calls> limit_;
     std::shared_ptr<waiting_state> commands_; ///< Owns the commands among those.
     error_code refusal_ = errc::closed;
 };

@@ -59,7 +59,7 @@ public:
     /// Throws std::logic_error if there is none of this type.
     virtual void const* own_state(std::type_index) const = 0;
     /// As that of state_engine.
-    virtual void when_current(std::function<void(error_code)>) = 0;
+    virtual void query(std::size_t bytes, std::function<void(error_code)>) = 0;
     using changed_handler = std::function<void(error_code, std::vector<std::byte> result)>;
     virtual void change(detail::workflow_change, changed_handler) = 0;
     virtual step_home const& home() const noexcept = 0;

@@ -22,14 +22,16 @@ enum class command_limit : std::uint8_t {
     memory_budget,
     database_backlog,
     keys,
-    send_queue
+    send_queue,
+    waiting_queries,
+    waiting_calls
 };
 
 struct command_limit_text {
     std::string_view label; ///< In metrics.
     std::string_view reason;
 };
-inline constexpr std::array<command_limit_text, 5> command_limit_texts{{
+inline constexpr std::array<command_limit_text, 7> command_limit_texts{{
     {"bytes_waiting_max", "replica_options::bytes_waiting_max: so many bytes of commands wait at "
                           "this member; send less, or raise it"},
     {"memory_budget",
@@ -40,6 +42,9 @@ inline constexpr std::array<command_limit_text, 5> command_limit_texts{{
      "session_options::keys: so many idempotency keys are remembered; raise it, or lower keys_for"},
     {"send_queue", "peer_link_options::waiting_bytes_max: so many bytes of answers wait for this "
                    "client; ask for less, or raise it on the members"},
+    {"queries", "the limit for queries: 256 MiB of them wait for this state; send fewer at a time"},
+    {"calls", "the option bytes_waiting_max of this client or node: so many bytes of calls wait "
+              "here; send less, or raise it"},
 }};
 
 /// errc::overloaded, with the name of the limit in its what().
@@ -66,13 +71,14 @@ inline std::optional<command_limit> limit_of(error_code const& ec)
     return std::nullopt;
 }
 
-/// The commands that each limit has refused. A send queue refuses only queries.
+/// The commands that each limit has refused. The limits from send_queue on refuse no command
+/// of a state.
 struct refusal_counts {
     std::array<std::uint64_t, static_cast<std::size_t>(command_limit::send_queue)> by_limit{};
 
     void count(error_code const& outcome)
     {
-        if (auto const limit = limit_of(outcome); limit && limit != command_limit::send_queue)
+        if (auto const limit = limit_of(outcome); limit && *limit < command_limit::send_queue)
             ++by_limit.at(static_cast<std::size_t>(*limit));
     }
 };

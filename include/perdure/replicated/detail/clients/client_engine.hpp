@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/client_options.hpp>
@@ -44,6 +45,8 @@ public:
     /// @param alternatives  other addresses of the same members
     virtual void set_members(std::vector<member_address>,
                              std::vector<member_address> const& alternatives) = 0;
+    /// Counts all later calls as this shard's, instead of against its own bytes_waiting_max.
+    virtual void share_limit(std::shared_ptr<waiting_calls>, std::size_t shard) = 0;
     virtual bool has_calls() const noexcept = 0;
     virtual void abandon() = 0;
 };

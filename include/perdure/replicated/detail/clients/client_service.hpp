@@ -259,7 +259,8 @@ private:
             return answer(client, r, errc::unsupported_version);
         if (state.host().types().database)
             return query_database(client, r, state);
-        state.when_current(
+        state.query(
+            r.bytes.size(),
             [self = this->shared_from_this(), &state, type, function, client,
              r = client_message::request{r.what, r.number, {}, r.query},
              arguments = std::vector(r.bytes.begin(), r.bytes.end())](error_code ec) {
@@ -280,16 +281,9 @@ private:
     {
         auto const result = std::make_shared<memory_sink>();
         auto const q = queries_.add(client, r.number);
-        state.query_database(
-            [result, q, function = state.host().types().query, number = r.query,
-             arguments = std::vector(r.bytes.begin(), r.bytes.end())](any_state const& s) {
-                q->has_begun = true;
-                memory_source in(arguments);
-                if (!function(s, number, in, *result))
-                    throw boost::system::system_error(errc::unsupported_version);
-            },
-            [self = this->shared_from_this(), client, result, q,
-             r = client_message::request{r.what, r.number}](error_code ec) {
+        auto const done = state.admit_query(
+            r.bytes.size(), [self = this->shared_from_this(), client, result, q,
+                             r = client_message::request{r.what, r.number}](error_code ec) {
                 self->queries_.remove(q);
                 if (q->cancelled) { // After a reconnection, the client would take it for a new answer.
                     --self->calls_;
@@ -298,8 +292,18 @@ private:
                 // Another member's database may work.
                 self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
                              result->bytes());
+            });
+        if (!done)
+            return;
+        state.query_database(
+            [result, q, function = state.host().types().query, number = r.query,
+             arguments = std::vector(r.bytes.begin(), r.bytes.end())](any_state const& s) {
+                q->has_begun = true;
+                memory_source in(arguments);
+                if (!function(s, number, in, *result))
+                    throw boost::system::system_error(errc::unsupported_version);
             },
-            [q] { return !q->cancelled; });
+            done, [q] { return !q->cancelled; });
     }
 
     void answer(member_id client, client_message::request const& r, error_code ec,

@@ -15,6 +15,8 @@
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/detail/clients/client_calls.hpp>
@@ -76,6 +78,7 @@ public:
           listed_(options.members),
           group_(options),
           calls_(options, world_.entropy()),
+          limit_(new_shared<waiting_calls>(options.bytes_waiting_max)),
           patience_(options.patience),
           probes_(options.ask_another_after, options.hedges),
           peers_(connect(options)),
@@ -99,6 +102,12 @@ public:
             dial(m);
     }
 
+    void share_limit(std::shared_ptr<waiting_calls> limit, std::size_t shard) override
+    {
+        limit_ = std::move(limit);
+        shard_ = shard;
+    }
+
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
         if (!waiting_->attached())
@@ -110,29 +119,43 @@ public:
                 "client_command::sequence, which is 0; number a client's commands from 1");
         if (!ec)
             spare_later_attempt(type_.second, command, receiver_, ec);
-        if (ec) {
-            command.conclude(ec);
-            return post_waiter(who);
-        }
         if (command.is_spared)
             command.key.fingerprint = spared_fingerprint;
         if (!type_.first.empty())
             command.state = &type_;
+        request r{.who = &who, .command = &command};
+        if (from)
+            r.from = *from;
+        if (!ec)
+            r.encoded = encode_command(type_.second, command, r.from, 0, nullptr, ec);
+        if (!ec)
+            ec = admit(r);
+        if (ec) {
+            command.conclude(ec);
+            return post_waiter(who);
+        }
         waiting_->waiters.push_back(who);
-        add(from || !command.key.text.empty() ? client_calls::kind::command_once
-                                              : client_calls::kind::command,
-            {.who = &who, .command = &command, .from = from ? std::optional(*from) : std::nullopt});
+        bool const is_long = r.encoded.size() > kept_record_max;
+        auto const number = add(from || !command.key.text.empty() ? client_calls::kind::command_once
+                                                                  : client_calls::kind::command,
+                                std::move(r));
+        if (auto const at = is_long ? requests_.find(number) : requests_.end(); at != requests_.end())
+            at->second.encoded = std::vector<std::byte>();
     }
 
     void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function answer,
                std::function<bool()> is_wanted) override
     {
-        if (auto const ec = open())
-            return answer(ec, {});
-        add(client_calls::kind::query, {.query = number,
-                                        .arguments = std::move(arguments),
-                                        .answer = std::move(answer),
-                                        .is_wanted = std::move(is_wanted)});
+        request r{.query = number,
+                  .encoded = std::move(arguments),
+                  .answer = std::move(answer),
+                  .is_wanted = std::move(is_wanted)};
+        auto ec = open();
+        if (!ec)
+            ec = admit(r);
+        if (ec)
+            return r.answer(ec, {});
+        add(client_calls::kind::query, std::move(r));
     }
 
     void abandon() override
@@ -153,13 +176,23 @@ private:
         any_command* command = nullptr;
         std::optional<client_command> from{};
         std::uint32_t query = 0;
-        std::vector<std::byte> arguments{};
+        /// The query's arguments. Or the command's record in our own versions, without a session.
+        std::vector<std::byte> encoded{};
         answer_function answer{};
         std::function<bool()> is_wanted{};
         std::vector<member_id> asked{}; ///< The members that have the query, and have not answered.
         std::size_t bytes = 0;          ///< Of the command, once it was sent.
+        waiting_calls::ticket counted{};
     };
 
+    struct member_reads {
+        command_forms forms;
+        bool reads_all = false; ///< These are the client's own forms.
+        bool other_type = false;
+    };
+
+    /// A longer record is dropped if it must wait, because it would double the command's memory.
+    static constexpr std::size_t kept_record_max = 256;
     /// A waiter_queue does not report cancellations, so the client looks this often.
     static constexpr std::chrono::milliseconds sweep_interval{100};
     /// A connection that is silent for longer has failed. While it lasts, new calls wait for it too.
@@ -200,12 +233,21 @@ private:
         return ec;
     }
 
-    void add(client_calls::kind what, request r)
+    error_code admit(request& r)
+    {
+        r.counted = limit_->admit(r.encoded.size(), shard_);
+        return r.counted ? error_code() : overloaded_by(command_limit::waiting_calls);
+    }
+
+    /// @returns the call's number.
+    std::uint64_t add(client_calls::kind what, request r)
     {
         BOOST_ASSERT(!ended_ && open_);
         BOOST_ASSERT((what == client_calls::kind::query) == (r.command == nullptr));
-        requests_.emplace(calls_.add(what, world_.now()), std::move(r));
+        auto const number = calls_.add(what, world_.now());
+        requests_.emplace(number, std::move(r));
         step();
+        return number;
     }
 
     void step()
@@ -300,7 +342,7 @@ private:
         auto const ec = peers_->send(
             to, 0,
             client_message::encode(client_message::request{client_message::kind::query, number,
-                                                           type_.first, r.query, r.arguments}));
+                                                           type_.first, r.query, r.encoded}));
         if (!ec)
             r.asked.push_back(to);
         if (!next_sweep_)
@@ -320,8 +362,7 @@ private:
         if (full_until_.contains(to)) // Encoding all waiting commands again would occupy the loop.
             return errc::overloaded;
         error_code ec;
-        auto const record = encode_command(type_.second, *r.command, session ? session : r.from, 0,
-                                           reader.forms == forms_ ? nullptr : &reader.forms, ec);
+        auto const record = record_for(reader, r, session ? session : r.from, ec);
         if (ec)
             return ec;
         ec = peers_->send(
@@ -334,6 +375,16 @@ private:
         if (!next_sweep_ && may_starve())
             next_sweep_ = after(world_.now(), sweep_interval);
         return ec;
+    }
+    std::vector<std::byte> record_for(member_reads const& reader, request const& r,
+                                      std::optional<client_command> const& from, error_code& ec) const
+    {
+        auto record = reader.reads_all ? decode_durable_record(r.encoded) : std::nullopt;
+        if (!record)
+            return encode_command(type_.second, *r.command, from, 0,
+                                  reader.reads_all ? nullptr : &reader.forms, ec);
+        record->from = from;
+        return encode_durable_record(*record);
     }
     void set_bytes(request& r, std::size_t bytes)
     {
@@ -354,7 +405,8 @@ private:
         // The member would read one of our commands as another one.
         bool const misreads = its && its->version == forms_.version &&
                               !moved_alternative(forms_.names, its->names).empty();
-        readers_[with] = {std::move(common), misreads};
+        bool const reads_all = common == forms_;
+        readers_[with] = {std::move(common), reads_all, misreads};
     }
 
     void end(std::uint64_t number, error_code ec, std::span<std::byte const> result)
@@ -564,11 +616,6 @@ private:
             end(a.number, with_cause(*ec), a.result);
     }
 
-    struct member_reads {
-        command_forms forms;
-        bool other_type = false;
-    };
-
     named_types const type_;
     command_forms const forms_;
     state_class const own_class_; ///< Empty if no class is compared.
@@ -584,6 +631,8 @@ private:
     id_map<member_id, client_message::welcome> set_aside_;
     id_map<member_id, std::string> other_services_; ///< Connected members: see other_service().
     client_calls calls_;
+    std::shared_ptr<waiting_calls> limit_;
+    std::size_t shard_ = 0; ///< In that limit.
     std::chrono::nanoseconds const patience_;
     member_probes probes_;
     std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.

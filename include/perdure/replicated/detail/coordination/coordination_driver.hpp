@@ -225,7 +225,7 @@ private:
     template <class F, class Result>
     void read(F f, waiting<Result> caller)
     {
-        group_.state->when_current([f = std::move(f), caller = std::move(caller)](error_code ec) {
+        group_.state->query(0, [f = std::move(f), caller = std::move(caller)](error_code ec) {
             caller->complete_all(ec, ec ? Result() : f());
         });
     }

@@ -59,13 +59,14 @@ public:
     }
 
     /// Counts a new command, unless it must be refused. A group without a quorum may fill the
-    /// budget, so each group may have one command in any case.
+    /// budget, so each group may have one command, and its part of a reserve, in any case.
     bool admits(std::size_t bytes)
     {
         if (!budget_)
             return true;
         bytes += memory_per_waiting_command; // None is free, because there may be many groups.
-        if (waiting_ != 0 && budget_->waiting_ + bytes > budget_->limit_ / 4)
+        if (waiting_ != 0 && budget_->waiting_ + bytes > budget_->limit_ / 4 &&
+            waiting_ + bytes > budget_->limit_ / 16 / budget_->shares_.size())
             return false;
         count(log_, waiting_ + bytes, reclaiming_);
         return true;
