@@ -57,9 +57,9 @@ try {
     record used;
     words >> verb;
     if (verb == "record" && words >> id >> used.tenant >> used.units)
-        co_return std::to_string(co_await meters.async_execute_once(used.tenant, id, used));
+        co_return std::to_string(co_await meters[used.tenant].async_execute_once(id, used));
     if (verb == "total" && words >> id)
-        co_return std::to_string(co_await meters.async_query(id, &usage::total, id));
+        co_return std::to_string(co_await meters[id].async_query(&usage::total, id));
     if (verb != "tenants")
         co_return "error: say record ID TENANT UNITS, total TENANT, or tenants";
     long all = 0;

@@ -10,6 +10,7 @@
 #include <perdure/sharded/key.hpp>
 #include <perdure/sharded/node.hpp>
 #include <perdure/sharded/options.hpp>
+#include <perdure/sharded/shard.hpp>
 #include <perdure/sharded/sharded.hpp>
 #include <perdure/sharded/status.hpp>
 

@@ -30,7 +30,7 @@ perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
 perdure_test(consumer_kills.cpp PARTS durable LABELS asio)
 
 # What must not compile, and the errors that say why.
-foreach(name IN ITEMS no_serialize mistakes database_mistakes wrong_apply views)
+foreach(name IN ITEMS no_serialize mistakes database_mistakes sharded_mistakes wrong_apply views)
   add_test(NAME durable/${name}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/refused/mistakes.sh ${CMAKE_CXX_COMPILER} ${PROJECT_SOURCE_DIR}/include ${name})
   set_tests_properties(durable/${name} PROPERTIES LABELS compiler TIMEOUT 300)

@@ -232,13 +232,21 @@ void sharded_operations(sharded<account, long>& node, sharded_node const& added)
 {
     TRY(node.async_open(token));
     TRY(node.async_execute("key", 1L, token));
-    TRY(node.async_execute_once("key", "request", 1L, token));
+    TRY(node.async_execute_once(7, "request", 1L, token));
     TRY(node.async_query("key", &account::balance)(token));
     TRY(node.async_query_all(&account::balance)(token));
     TRY(node.async_add_node(added, token));
     TRY(node.async_set_weight(2, 1.5, token));
     TRY(node.async_drain(2, token));
     TRY(node.async_close(token));
+}
+
+// Tries sharded/shard.hpp
+void shard_operations(sharded<account, long>& node)
+{
+    TRY(node["key"].async_execute(1L, token));
+    TRY(node["key"].async_execute_once("request", 1L, token));
+    TRY(node["key"].async_query(&account::balance)(token));
 }
 
 // Tries replicated/peer_link.hpp

@@ -214,11 +214,11 @@ private:
             done(ec);
         });
         if (r.look)
-            n.object->async_query(r.key, &shard_of_cells::at, r.key, std::move(ended));
+            (*n.object)[r.key].async_query(&shard_of_cells::at, r.key, std::move(ended));
         else if (repeats != 0)
-            n.object->async_execute_once(r.key, text(r.value), r, std::move(ended));
+            (*n.object)[r.key].async_execute_once(text(r.value), r, std::move(ended));
         else
-            n.object->async_execute(r.key, r, std::move(ended));
+            (*n.object)[r.key].async_execute(r, std::move(ended));
     }
     /// A caller makes one call after the other, until one fails.
     void keep_calling(node& n, random_stream random, int left)

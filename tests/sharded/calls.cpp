@@ -66,18 +66,27 @@ TEST_CASE("sharded: each form of a call, with and without a handler")
     long sum = 0;
     auto const add = [&sum](error_code ec, long value) { sum += ec ? -1000 : value; };
     record const one{"a", 1};
+    auto const shard = f[1]["a"];
+    shard.async_execute(one, add);
+    shard.async_execute("a", 1, add);
+    shard.async_execute({"a", 1}, add);
+    shard.async_execute_once("first", one, add);
+    shard.async_execute_once(std::string("second"), "a", 1, add);
+    shard.async_execute_once({7, 1}, one, add);
     f[1].async_execute("a", one, add);
     f[1].async_execute("a", "a", 1, add);
-    f[1].async_execute_once("a", "first", one, add);
-    f[1].async_execute_once("a", "second", "a", 1, add);
-    f.await([&] { return sum == 1 + 2 + 3 + 4; });
+    f[1].async_execute_once(perdure::shard_key("a"), "third", "a", 1, add);
+    f.await([&] { return sum == 45; });
+    shard.async_query(&usage::total, "a", add);
     f[1].async_query("a", &usage::total, "a", add);
     f[1].async_query_all(&usage::sum,
                          [&](error_code ec, std::vector<perdure::shard_result<long>> const& all) {
                              add(ec, static_cast<long>(all.size()));
                          });
-    f.await([&] { return sum == 1 + 2 + 3 + 4 + 4 + 8; });
-    CHECK(f.run<long>(f[1].async_execute("a", one)).second == 5);
+    f.await([&] { return sum == 45 + 9 + 9 + 8; });
+    CHECK(f.run<long>(f[1].async_execute("a", one)).second == 10);
+    CHECK(f.run<long>(shard.async_execute(one)).second == 11);
+    CHECK(f.run<long>(shard.async_execute_once("third", one)).second == 9);
 }
 
 TEST_CASE("sharded: the errors of a group reach the caller on every node")
@@ -85,14 +94,15 @@ TEST_CASE("sharded: the errors of a group reach the caller on every node")
     fleet f;
     f.found(5);
     for (member_id id = 1; id <= 5; ++id) {
-        CHECK(f.run<long>(f[id].async_execute_once("a", "once", "a", 5)) ==
+        CHECK(f.run<long>(f[id]["a"].async_execute_once("once", "a", 5)) ==
               std::pair(error_code(), 5L));
-        CHECK(f.run<long>(f[id].async_execute_once("a", "once", "a", 6)).first == errc::key_reused);
-        CHECK(f.run<long>(f[id].async_execute_once("a", "", "a", 6)).first ==
+        CHECK(f.run<long>(f[id]["a"].async_execute_once("once", "a", 6)).first == errc::key_reused);
+        CHECK(f.run<long>(f[id]["a"].async_execute_once("", "a", 6)).first ==
               boost::asio::error::invalid_argument);
+        CHECK(f.run<long>(f[id]["b"].async_execute_once({7, 1}, "b", 2)).second == 2);
         CHECK(f.run<long>(f[id].async_execute("a", "a", -1)).first == errc::apply_threw);
     }
-    CHECK(f.sum(1) == 5);
+    CHECK(f.sum(1) == 7);
     CHECK(!f.error_of(f[1].async_close()));
     CHECK(f.run<long>(f[1].async_execute("a", "a", 1)).first == errc::closed);
     CHECK(f.run<long>(f[1].async_query("a", &usage::sum)).first == errc::closed);

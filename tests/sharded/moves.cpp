@@ -32,7 +32,7 @@ TEST_CASE("sharded: three nodes become five and three, and no call fails")
 {
     fleet f(24, GENERATE(1U, 3U));
     f.found(3);
-    CHECK(f.run<long>(f[1].async_execute_once("a", "early", "a", 1)).second == 1);
+    CHECK(f.run<long>(f[1]["a"].async_execute_once("early", "a", 1)).second == 1);
     f.start(4);
     f.start(5);
     load calls(f, {1, 2, 3, 4, 5});
@@ -70,7 +70,7 @@ TEST_CASE("sharded: three nodes become five and three, and no call fails")
     f.machines.crash("node1");
     f.machines.crash("node2");
     f.machines.crash("node3");
-    CHECK(f.run<long>(f[4].async_execute_once("a", "early", "a", 1)).second == 1);
+    CHECK(f.run<long>(f[4]["a"].async_execute_once("early", "a", 1)).second == 1);
     CHECK(f.sum(5) == calls.succeeded + 1);
 }
 

@@ -54,7 +54,7 @@ TEST_CASE("sharded: SQLite states move with their rows and their idempotency key
     auto const visit = [&nodes](perdure::member_id on, int n, int round) {
         auto const page = "page" + std::to_string(n);
         auto const [error, count] =
-            nodes.run<long>(nodes[on].async_execute_once(page, page + std::to_string(round), page));
+            nodes.run<long>(nodes[on][page].async_execute_once(page + std::to_string(round), page));
         REQUIRE(!error);
         CHECK(count == round);
     };

@@ -20,7 +20,7 @@ void flood(fleet& f, member_id on, long count)
 bool takes_command(fleet& f, member_id on)
 {
     for (auto const end = f.machines.now() + 25s; f.machines.now() < end; f.machines.run_for(1s))
-        if (!f.run<long>(f[on].async_execute_once("a", "good", "a", 1)).first)
+        if (!f.run<long>(f[on]["a"].async_execute_once("good", "a", 1)).first)
             return true;
     return false;
 }

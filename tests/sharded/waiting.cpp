@@ -59,9 +59,9 @@ struct callers {
         auto const key = shard_key::of_shard(shard);
         for (int i = 0; i != count; ++i)
             if (queries)
-                node.async_query(key, &usage::total, text, next());
+                node[key].async_query(&usage::total, text, next());
             else
-                node.async_execute(key, text, 1, next());
+                node[key].async_execute(text, 1, next());
     }
 };
 

@@ -150,10 +150,10 @@ asio::awaitable<void> in_shards(asio::io_context& io, temporary_directory& direc
                                             .shards = 1,
                                             .copies = 1});
     co_await node.async_open();
-    co_await node.async_execute("key", note{owned('a')});
-    co_await node.async_execute_once("key", "request", note{owned('b')});
+    co_await node["key"].async_execute(note{owned('a')});
+    co_await node["key"].async_execute_once("request", note{owned('b')});
     co_await node.async_add_node({.id = 1, .address = node.address(), .zone = owned('z').text});
-    auto const read = co_await node.async_query("key", &diary::with, note{owned('c')});
+    auto const read = co_await node["key"].async_query(&diary::with, note{owned('c')});
     CHECK(read == "abc");
     co_await node.async_close();
 }

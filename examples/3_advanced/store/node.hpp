@@ -96,9 +96,9 @@ public:
                 [reply](std::exception_ptr const&, std::string found) { reply(std::move(found)); });
         };
         if (changes)
-            return shards_.async_execute(key, std::move(words), now, std::move(ended));
-        shards_.async_query(
-            key, &shard::ask, std::move(words), now,
+            return shards_[key].async_execute(std::move(words), now, std::move(ended));
+        shards_[key].async_query(
+            &shard::ask, std::move(words), now,
             [this, ended = std::move(ended)](perdure::error_code ec, shard::answer a) {
                 if (ec || a.transaction.empty())
                     return ended(ec, std::move(a.text));

@@ -9,9 +9,7 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/commands/made_command.hpp>
-#include <perdure/durable/detail/commands/start_command.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/durable/detail/view_check.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/error.hpp>
@@ -22,10 +20,10 @@
 #include <perdure/sharded/key.hpp>
 #include <perdure/sharded/node.hpp>
 #include <perdure/sharded/options.hpp>
+#include <perdure/sharded/shard.hpp>
 #include <perdure/sharded/status.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -50,7 +48,7 @@ namespace perdure {
 /// The answer of one shard to basic_sharded::async_query_all.
 template <class Result>
 struct shard_result {
-    error_code error{}; ///< As that of async_query.
+    error_code error{}; ///< As that of basic_shard::async_query.
     Result value{};     ///< Empty if there is an error.
 };
 
@@ -61,8 +59,8 @@ struct shard_result {
  *          .nodes = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}},
  *          .network = {.security = perdure::secret("meters.secret")}});
  *      co_await meters.async_open();
- *      co_await meters.async_execute(tenant, tenant, 120); // the key, then the command's fields
- *      long const total = co_await meters.async_query(tenant, &usage::total, tenant);
+ *      co_await meters[tenant].async_execute(tenant, 120); // the key chooses the shard
+ *      long const total = co_await meters[tenant].async_query(&usage::total, tenant);
  *
  *  State and Command are those of a basic_replicated_client: the state declares `exactly_once`, and
  *  lists its `queries`. Any node takes any call.
@@ -73,7 +71,7 @@ struct shard_result {
  *                      map's store nor a current map.
  *  @par Memory         the states of this node's copies, sharded_options::memory, and
  *                      sharded_options::bytes_waiting_max.
- *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor,
+ *  @par Thread safety  async_ functions and `[]`: any thread. All others, and destruction: on its executor,
  *                      which must be a strand if several threads run the loop.
  *
  *  To the others, destroying it looks like a crash. Its operations end with `operation_aborted`.
@@ -158,52 +156,46 @@ public:
 
     // -- calls
 
-    /** Executes a command on the shard of `key`, and completes with its result.
-     *
-     *  @param args  a command, or all fields of `Made`. A completion token may follow.
-     *  @returns     a deferred operation, if there is no token
-     *  @par Completion signature        execute_signature
-     *  @par Per-operation cancellation  terminal, partial: the wait ends, and the command continues.
-     */
+    /// The shard of this key, which takes the calls.
+    basic_shard<State, Command, Codec> operator[](shard_key key) const
+    {
+        return {engine_.shared(), key};
+    }
+
+    /// `(*this)[key].async_execute(args...)`, for a whole command or all fields of `Made`.
     template <class Made = Command, class... Args>
     [[nodiscard]] auto async_execute(shard_key key, Args&&... args)
     {
-        return execute<Made>(key, nullptr, std::forward<Args>(args)...);
+        require_all_fields<Made, Args...>();
+        return (*this)[key].template execute<Made>(nullptr, std::forward<Args>(args)...);
     }
 
-    /// The same with an idempotency key, as basic_commands::async_execute_once. Each shard remembers
-    /// its own, so a repetition needs the same `key` too. It may come through any node.
+    /// `(*this)[key].async_execute_once(idempotency_key, args...)`. It does not compile if `key` is a
+    /// text, because the two could be swapped.
     template <class Made = Command, class... Args>
     [[nodiscard]] auto async_execute_once(shard_key key, std::string_view idempotency_key,
                                           Args&&... args)
     {
-        return execute<Made>(key, std::string(idempotency_key), std::forward<Args>(args)...);
+        require_all_fields<Made, Args...>();
+        return (*this)[key].template execute<Made>(std::string(idempotency_key),
+                                                   std::forward<Args>(args)...);
     }
 
-    /** Calls a query on the shard of `key`, as basic_replicated_client::async_query does (a
-     *  linearizable read).
-     *
-     *  @param query  a const member function that State::queries lists
-     *  @param args   its arguments. A completion token may follow.
-     *  @par Completion signature        void(error_code, R): R is the query's result
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
-     */
+    /// @cond
+    template <class Made = Command, std::convertible_to<std::string_view> Text, class... Args>
+    auto async_execute_once(Text&&, Args&&...)
+    {
+        static_assert(false,
+                      "name the shard first, as in meters[tenant].async_execute_once(request, "
+                      "command), so that the two keys cannot be swapped");
+    }
+    /// @endcond
+
+    /// `(*this)[key].async_query(query, args...)`.
     template <class Query, class... Args>
     [[nodiscard]] auto async_query(shard_key key, Query query, Args&&... args)
     {
-        if constexpr (detail::query_and_token<Query, State, Args...>)
-            return detail::start_with_last(
-                [&]<class... Values>(Values&&... values) {
-                    return this->async_query(key, query, std::forward<Values>(values)...);
-                },
-                std::forward<Args>(args)...);
-        else
-            return detail::with_encoded_query<State>(
-                [&](auto result, std::uint32_t number, std::vector<std::byte> arguments) {
-                    return this->template ask_one<typename decltype(result)::type>(
-                        key, {number, std::move(arguments)});
-                },
-                query, std::forward<Args>(args)...);
+        return (*this)[key].async_query(query, std::forward<Args>(args)...);
     }
 
     /** Calls a query on every shard (scatter-gather). The shards answer at different moments.
@@ -280,68 +272,31 @@ private:
         operator T() const;
     };
 
-    template <class Made, class... Args>
-    static Command make(Args&&... args)
-    {
-        // Otherwise a call without a key would take its first field as the key, and shift the others.
-        static_assert(sizeof...(Args) != 0 || std::is_empty_v<Made>,
-                      "async_execute(key, ...) needs a command after the key");
-        static_assert(
-            !std::is_aggregate_v<Made> ||
-                !requires {
-                    Made{std::forward<Args>(args)..., any_field()};
-                },
-            "async_execute(key, ...) needs all fields of the command after the key, or "
-            "the whole command; apply does not get the key");
-        return detail::make_command<Command, Made>(std::forward<Args>(args)...);
-    }
+    template <class Made, class... Fields>
+    struct are_all_fields
+        : std::bool_constant<(sizeof...(Fields) != 0 || std::is_empty_v<Made>) &&
+                             (!std::is_aggregate_v<Made> ||
+                              !requires {
+        Made{std::declval<Fields>()..., any_field()}; })> {};
 
-    template <class Made, class Identity, class... Args>
-    auto execute(shard_key key, Identity identity, Args&&... args)
+    template <class Made, class... Args>
+    static consteval bool has_all_fields()
     {
         if constexpr (std::same_as<Made, Command> &&
                       detail::is_command<Command, execute_signature, Args...>)
-            return start(key, std::move(identity), std::forward<Args>(args)...);
-        else if constexpr (detail::braces_make<Made, Command, Args...>)
-            return start(key, std::move(identity), make<Made>(std::forward<Args>(args)...));
+            return true;
         else if constexpr (detail::fields_and_token<Made, Command, execute_signature, Args...>)
-            return detail::with_token_first(
-                [&]<class Token, class... Values>(Token&& token, Values&&... values) {
-                    return this->start(key, std::move(identity),
-                                       make<Made>(std::forward<Values>(values)...),
-                                       std::forward<Token>(token));
-                },
-                std::forward<Args>(args)...);
+            return detail::without_last<are_all_fields, Made, Args...>::value;
         else
-            static_assert(false,
-                          "async_execute takes a key, then a command or its fields in their order, "
-                          "and perhaps a handler for (perdure::error_code, the result of apply)");
+            return are_all_fields<Made, Args...>::value;
     }
-
-    template <class Identity, class Token = asio::deferred_t>
-    auto start(shard_key key, Identity identity, Command command, Token&& token = {})
+    /// Otherwise a call without a key would take its first field as the key, and shift the others.
+    template <class Made, class... Args>
+    static auto require_all_fields()
     {
-        detail::refuse_view<State, result_type>();
-        return asio::async_initiate<Token, execute_signature>(
-            detail::initiation(engine_.shared(),
-                               detail::start_command<State, Command, Codec, engine>()),
-            token, std::move(identity), std::move(command), key);
-    }
-
-    template <class Result>
-    auto ask_one(shard_key key, detail::shard_query query)
-    {
-        return detail::ask<Result>(
-            engine_.shared(),
-            [key, q = std::move(query)](engine& e, auto who) mutable {
-                q.answer = [who](error_code ec, std::span<std::byte const> answer) {
-                    auto result = detail::decode_query_result<Result>(answer, ec);
-                    who->complete_all(ec, std::move(result));
-                };
-                q.is_wanted = [who] { return !who->empty(); };
-                e.query(key, std::move(q));
-            },
-            asio::deferred);
+        static_assert(has_all_fields<Made, Args...>(),
+                      "async_execute(key, ...) needs the whole command after the key, or all its "
+                      "fields; apply does not get the key. Write meters[key].async_execute(...)");
     }
 
     template <class Query, class... Args>

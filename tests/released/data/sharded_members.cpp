@@ -51,7 +51,8 @@ asio::awaitable<void> book(ledger_node& node, bool again)
         auto const account =
             "a secret account " + std::to_string(this_member().self) + '/' + std::to_string(n);
         auto const before = co_await node.async_query(account, &ledger::balance, account);
-        auto const after = co_await node.async_execute_once(account, account, account, n);
+        auto const after =
+            co_await node.async_execute_once(perdure::shard_key(account), account, account, n);
         expect(before == (again ? n : 0) && after == n,
                account + " has " + std::to_string(before) + ", then " + std::to_string(after));
     }

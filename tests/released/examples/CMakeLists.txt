@@ -52,3 +52,14 @@ add_test(NAME example/starter/replicated COMMAND ${tutorial}/replicated.sh $<TAR
 
 # mold drops the mark of weak references.
 target_link_options(example_2_patterns_sqlite_existing_code PRIVATE -fuse-ld=bfd)
+
+# Applies an upgrade step of the changelog to an example.
+function(upgrade_step example old new)
+  set(file ${PROJECT_SOURCE_DIR}/examples/${example})
+  file(READ ${file} source)
+  string(REPLACE "${old}" "${new}" source "${source}")
+  file(WRITE ${file} "${source}")
+endfunction()
+
+# A call names its shard first.
+upgrade_step(2_patterns/sharded_meters.cpp "meters.async_execute_once(used.tenant, " "meters[used.tenant].async_execute_once(")

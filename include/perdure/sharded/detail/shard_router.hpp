@@ -80,25 +80,28 @@ public:
             routes_, [](route const& r) { return r.client && r.client->has_calls(); });
     }
 
-    void execute(waiting_operation& who, any_command& command, shard_key key)
+    void execute(waiting_operation& who, any_command& command, client_command const* from,
+                 shard_key key)
     {
         if (auto* const r = find(key))
-            return r->copy ? r->copy->execute(who, command, nullptr)
-                           : r->client->execute(who, command, nullptr);
+            return r->copy ? r->copy->execute(who, command, from)
+                           : r->client->execute(who, command, from);
         if (!commands_->attached())
             return who.destroy(); // Nothing can complete any more.
         commands_->waiters.push_back(who);
         error_code later; // The route reports a command that cannot be encoded.
         auto const bytes = encode_command(types_, command, std::nullopt, 0, nullptr, later).size();
-        wait(key, bytes, [this, &who, &command, key](error_code ec) {
-            if (!commands_->attached() || ec == asio::error::operation_aborted)
-                return;
-            commands_->waiters.remove(who);
-            if (!ec)
-                return execute(who, command, key);
-            command.conclude(ec);
-            post_waiter(who);
-        });
+        wait(key, bytes,
+             [this, &who, &command, key,
+              kept = from ? std::optional(*from) : std::nullopt](error_code ec) {
+                 if (!commands_->attached() || ec == asio::error::operation_aborted)
+                     return;
+                 commands_->waiters.remove(who);
+                 if (!ec)
+                     return execute(who, command, kept ? &*kept : nullptr, key);
+                 command.conclude(ec);
+                 post_waiter(who);
+             });
     }
 
     void query(shard_key key, shard_query q)
@@ -145,7 +148,8 @@ public:
                 set_members(*r.client, n);
         }
         auto all = std::exchange(waiting_, {});
-        for (auto& w : all) // Calls that came before the map count as one shard's, and would fill it.
+        for (auto& w :
+             all) // Calls that came before the map count as one shard's, and would fill it.
             if (is_ready(w))
                 w.counted = {};
         for (auto& w : all) {
@@ -234,7 +238,10 @@ private:
         return &r;
     }
 
-    bool is_ready(waiting_call const& w) { return w.key ? find(*w.key) != nullptr : map_ != nullptr; }
+    bool is_ready(waiting_call const& w)
+    {
+        return w.key ? find(*w.key) != nullptr : map_ != nullptr;
+    }
 
     waiting_calls::ticket admit(std::optional<shard_key> key, std::size_t bytes)
     {
@@ -266,9 +273,7 @@ private:
             function(s, number, in, *result);
         };
         auto done = [result, answer = std::move(q.answer),
-                     counted = std::move(counted)](error_code ec) {
-            answer(ec, result->bytes());
-        };
+                     counted = std::move(counted)](error_code ec) { answer(ec, result->bytes()); };
         if (types_.database)
             return copy.query_database(std::move(read), std::move(done), q.is_wanted);
         copy.when_current([&copy, read = std::move(read), done = std::move(done)](error_code ec) {

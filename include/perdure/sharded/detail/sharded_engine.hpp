@@ -63,7 +63,8 @@ public:
     virtual void abandon() = 0;
 
     /// See state_engine::execute.
-    virtual void execute(waiting_operation&, any_command&, std::nullptr_t, shard_key) = 0;
+    virtual void execute(waiting_operation&, any_command&, client_command const* from,
+                         shard_key) = 0;
     virtual void query(shard_key, shard_query) = 0;
     /// Calls `f` with the number of shards, as soon as that is known.
     virtual void count_shards(std::function<void(error_code, std::uint32_t)> f) = 0;

@@ -135,10 +135,10 @@ public:
 
     void abandon() override { end(asio::error::operation_aborted); }
 
-    void execute(waiting_operation& who, any_command& command, std::nullptr_t,
+    void execute(waiting_operation& who, any_command& command, client_command const* from,
                  shard_key key) override
     {
-        router_.execute(who, command, key);
+        router_.execute(who, command, from, key);
     }
     void query(shard_key key, shard_query q) override { router_.query(key, std::move(q)); }
     void count_shards(std::function<void(error_code, std::uint32_t)> f) override

@@ -19,9 +19,20 @@
 #include <concepts>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace perdure::detail {
+
+/// Copies a command_identity, because a deferred operation outlives the caller's text.
+template <class Identity>
+auto own_identity(Identity const& identity)
+{
+    if constexpr (std::convertible_to<Identity const&, std::string_view>)
+        return std::string(std::string_view(identity));
+    else
+        return client_command(identity);
+}
 
 /// The initiating function of async_execute. The identity is null, an idempotency key or a
 /// client_command. Further arguments go to the engine's `execute`.
