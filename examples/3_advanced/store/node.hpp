@@ -248,8 +248,7 @@ private:
         o.memory = std::make_shared<perdure::memory_budget>(std::size_t{512} << 20);
         o.patience = std::chrono::seconds(5);
         // A long value keeps an event loop busy for tenths of a second, which others must not take
-        // for a failure. Assign the field, because `o.consensus = {...}` would also lower a group's
-        // two limits on throughput.
+        // for a failure.
         o.consensus.election_timeout = std::chrono::seconds(1);
         // A value may be as long as Redis allows. If the disks take longer than `patience` for it,
         // the reply says that the outcome is unknown.

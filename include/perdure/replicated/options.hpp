@@ -53,13 +53,10 @@ struct replicated_options {
     /// Too low: calls fail during an election, and commands have an unknown outcome.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
-    /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. The two
-    /// limits below exceed the defaults of replica_options. They return to those if
-    /// `network.message_bytes_max` is below 40 MB, or below 8 MB for each member.
-    ///
-    /// Assign single fields, as in `options.consensus.election_timeout = 1s`. Braces, as in
-    /// `.consensus = {.election_timeout = 1s}`, also lower both limits, and so the throughput.
-    replica_options consensus{.bytes_under_way = 4'000'000, .message_bytes = 500'000};
+    /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. If
+    /// `network.message_bytes_max` is below 40 MB, or below 8 MB for each member, the defaults of
+    /// `bytes_under_way` and `message_bytes` fall to 1 MiB and 256 KiB.
+    replica_options consensus{};
     /** Options of the connections, such as `security`. `self`, `listen`, `cluster`, `peers` and
      *  `welcomes_strangers` are filled in.
      *
@@ -147,12 +144,11 @@ inline void adjust_limits(replicated_options& o)
                                                    wal_format::record_bytes_limit / 2});
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
     // A low limit for messages must not rise only because the defaults keep much in flight.
-    if (auto const defaults = replicated_options().consensus;
-        message < proposers * defaults.bytes_under_way) {
+    if (replica_options const defaults; message < proposers * defaults.bytes_under_way) {
         if (c.bytes_under_way == defaults.bytes_under_way)
-            c.bytes_under_way = replica_options().bytes_under_way;
+            c.bytes_under_way = std::size_t{1} << 20;
         if (c.message_bytes == defaults.message_bytes)
-            c.message_bytes = replica_options().message_bytes;
+            c.message_bytes = std::size_t{256} << 10;
     }
     auto const of_each = (std::min)((std::max)(c.bytes_under_way, c.command_bytes_max),
                                     peer_format::message_bytes_limit / proposers);

@@ -54,7 +54,7 @@ struct sharded_options {
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// As replicated_options::consensus, for each shard.
-    replica_options consensus = replicated_options().consensus;
+    replica_options consensus{};
     /// As replicated_options::network. All shards share these connections.
     peer_link_options network{};
     /// As replicated_options::storage, for each shard. `log` is the log that they share, and

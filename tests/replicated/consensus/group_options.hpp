@@ -34,7 +34,8 @@ enum class planted {
 struct group_options {
     std::uint64_t seed = 1;
     unsigned members = 3;
-    replica_options core{};
+    replica_options core{.bytes_under_way = std::size_t{1} << 20,
+                         .message_bytes = std::size_t{256} << 10};
     perdure::detail::delay_limits delays{.spare_entries = 5ms}; ///< Those of a `replicated` state.
     bool reads_disk = true;                                     ///< Not so with a shared log.
     double read_failure = 0;

@@ -225,6 +225,9 @@ TEST_CASE("group options: the commands in flight fit the limit of messages", "[r
     constexpr std::size_t mib = 1 << 20;
     replicated_options o{.directory = "member", .self = 1, .members = {{1, "a:1"}, {2, "b:1"}}};
     CHECK(detail::checked(o).consensus.bytes_under_way == 4'000'000);
+    o.consensus = {.election_timeout = 1s};
+    CHECK(detail::checked(o).consensus.bytes_under_way == 4'000'000);
+    CHECK(detail::checked(o).consensus.message_bytes == 500'000);
     o.network.message_bytes_max = 8 * mib;
     CHECK(detail::checked(o).consensus.bytes_under_way == mib);
     CHECK(detail::checked(o).consensus.message_bytes == mib / 4);
