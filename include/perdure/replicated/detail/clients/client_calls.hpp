@@ -160,12 +160,15 @@ public:
      *  @param probes  learns which members have calls
      *  @param send  `(number, member, optional<client_command>)`, which returns an error_code
      *  @param end   `(number, error_code)`
+     *  @param only_new  passes over the calls in flight, and their times. Use it if nothing but
+     *                   add() has happened since the last step, so that a call costs no more among many.
      */
     template <class Send, class End>
-    time_point step(time_point now, member_probes& probes, Send send, End end)
+    time_point step(time_point now, member_probes& probes, Send send, End end,
+                    bool only_new = false)
     {
         auto until = (time_point::max)();
-        auto at = in_flight_.begin();
+        auto at = only_new ? in_flight_.end() : in_flight_.begin();
         while (at != in_flight_.end() || (!queued_.empty() && in_flight_.size() < in_flight_max_)) {
             if (at == in_flight_.end()) {
                 at = in_flight_.insert(std::move(queued_.front())).first;

@@ -11,6 +11,7 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -232,6 +233,8 @@ private:
         auto const g = std::make_shared<given>();
         g->command.reset((type ? type->second : state.host().types()).new_command());
         g->command->state = type;
+        if (!state.host().types().held) // A client's versions must not raise the written ones.
+            g->command->archives = &archives_;
         char const* reason = "";
         error_code ec;
         decode_command(state.host().types(), *g->command, r.bytes, *record, reason, ec);
@@ -244,11 +247,13 @@ private:
             memory_sink result;
             error_code why = aborted ? aborted : g->command->outcome(), lost;
             if (!why)
-                translate_encode([&] { g->command->save_result(result); }, lost);
+                translate_encode([&] { g->command->save_result(result, &self->archives_); }, lost);
             self->answer(client, r, lost ? errc::result_forgotten : why, result.bytes());
         };
+        g->command->received = record->command;
         state.execute(make_arriving<>(std::move(done), state.executor()), *g->command,
                       record->from ? &*record->from : nullptr);
+        g->command->received = {}; // It may be encoded again, when the message is gone.
     }
 
     void query(member_id client, client_message::request const& r, state_engine& state)
@@ -259,40 +264,41 @@ private:
             return answer(client, r, errc::unsupported_version);
         if (state.host().types().database)
             return query_database(client, r, state);
-        state.query(
-            r.bytes.size(),
-            [self = this->shared_from_this(), &state, type, function, client,
-             r = client_message::request{r.what, r.number, {}, r.query},
-             arguments = std::vector(r.bytes.begin(), r.bytes.end())](error_code ec) {
-                memory_source in(arguments);
-                memory_sink result;
-                try {
-                    if (!ec && !function(type ? state_named(state, type->first) : state.state(),
-                                         r.query, in, result))
-                        ec = errc::unsupported_version;
-                } catch (...) {
-                    ec = code_of(std::current_exception(), errc::query_threw);
-                }
-                self->answer(client, r, ec, result.bytes());
-            });
+        state.query(r.bytes.size(),
+                    [self = this->shared_from_this(), &state, type, function, client,
+                     r = client_message::request{r.what, r.number, {}, r.query},
+                     arguments = std::vector(r.bytes.begin(), r.bytes.end())](error_code ec) {
+                        memory_source in(arguments);
+                        memory_sink result;
+                        try {
+                            if (!ec &&
+                                !function(type ? state_named(state, type->first) : state.state(),
+                                          r.query, in, result))
+                                ec = errc::unsupported_version;
+                        } catch (...) {
+                            ec = code_of(std::current_exception(), errc::query_threw);
+                        }
+                        self->answer(client, r, ec, result.bytes());
+                    });
     }
 
     void query_database(member_id client, client_message::request const& r, state_engine& state)
     {
         auto const result = std::make_shared<memory_sink>();
         auto const q = queries_.add(client, r.number);
-        auto const done = state.admit_query(
-            r.bytes.size(), [self = this->shared_from_this(), client, result, q,
-                             r = client_message::request{r.what, r.number}](error_code ec) {
-                self->queries_.remove(q);
-                if (q->cancelled) { // After a reconnection, the client would take it for a new answer.
-                    --self->calls_;
-                    return;
-                }
-                // Another member's database may work.
-                self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
-                             result->bytes());
-            });
+        auto const done = state.admit_query(r.bytes.size(), [self = this->shared_from_this(),
+                                                             client, result, q,
+                                                             r = client_message::request{
+                                                                 r.what, r.number}](error_code ec) {
+            self->queries_.remove(q);
+            if (q->cancelled) { // After a reconnection, the client would take it for a new answer.
+                --self->calls_;
+                return;
+            }
+            // Another member's database may work.
+            self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
+                         result->bytes());
+        });
         if (!done)
             return;
         state.query_database(
@@ -346,6 +352,7 @@ private:
     member_id leader_ = 0; ///< The last one that the clients were told of.
     time_point timed_out_at_ = (time_point::min)();
     client_queries queries_;
+    command_archives archives_;
     position decided_ = 0;                  ///< The last command that the state must apply.
     position applied_ = 0;                  ///< By the state, at the last probe.
     std::optional<time_point> stuck_since_; ///< Since then it has had commands, and applied none.

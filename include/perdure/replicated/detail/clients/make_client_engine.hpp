@@ -13,6 +13,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
@@ -123,6 +124,7 @@ public:
             command.key.fingerprint = spared_fingerprint;
         if (!type_.first.empty())
             command.state = &type_;
+        command.archives = &archives_;
         request r{.who = &who, .command = &command};
         if (from)
             r.from = *from;
@@ -139,7 +141,8 @@ public:
         auto const number = add(from || !command.key.text.empty() ? client_calls::kind::command_once
                                                                   : client_calls::kind::command,
                                 std::move(r));
-        if (auto const at = is_long ? requests_.find(number) : requests_.end(); at != requests_.end())
+        if (auto const at = is_long ? requests_.find(number) : requests_.end();
+            at != requests_.end())
             at->second.encoded = std::vector<std::byte>();
     }
 
@@ -246,14 +249,16 @@ private:
         BOOST_ASSERT((what == client_calls::kind::query) == (r.command == nullptr));
         auto const number = calls_.add(what, world_.now());
         requests_.emplace(number, std::move(r));
-        step();
+        step(full_until_.empty());
         return number;
     }
 
-    void step()
+    /// @param only_new  see client_calls::step. The alarm is set for the other calls already.
+    void step(bool only_new = false)
     {
         auto const now = world_.now();
         if (group_.choose(now)) {
+            only_new = false;
             peers_->set_identity(group_.chosen());
             for (auto const& [by, w] : std::exchange(set_aside_, {}))
                 welcomed(by, w);
@@ -272,7 +277,8 @@ private:
                    std::optional<client_command> const& session) {
                 return send(number, to, session);
             },
-            [this](std::uint64_t number, error_code ec) { end(number, with_cause(ec), {}); });
+            [this](std::uint64_t number, error_code ec) { end(number, with_cause(ec), {}); },
+            only_new);
         auto const probes_due =
             probes_.step(now, [this](member_id to, client_message::probe p) { send_probe(to, p); });
         auto const until =
@@ -377,7 +383,8 @@ private:
         return ec;
     }
     std::vector<std::byte> record_for(member_reads const& reader, request const& r,
-                                      std::optional<client_command> const& from, error_code& ec) const
+                                      std::optional<client_command> const& from,
+                                      error_code& ec) const
     {
         auto record = reader.reads_all ? decode_durable_record(r.encoded) : std::nullopt;
         if (!record)
@@ -621,6 +628,7 @@ private:
     state_class const own_class_; ///< Empty if no class is compared.
     std::string const own_type_;
     receiver_id receiver_;
+    command_archives archives_;
     std::vector<member_address> listed_;
     std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
     std::vector<member_address> newest_members_; ///< The members of that configuration.
