@@ -75,6 +75,7 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("patience", o.patience, {2s});
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
     r.draw("moves_max", o.moves_max, {1, 8});
+    r.draw("move_bytes_per_second", o.move_bytes_per_second, {32'768});
     r.draw("bytes_waiting_max", o.bytes_waiting_max, {20'000});
     r.draw("storage.snapshot_every_bytes", o.storage.snapshot_every_bytes, {500}, 2);
     if (r.has("memory", 0.5))

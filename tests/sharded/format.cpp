@@ -33,13 +33,18 @@ TEST_CASE("sharded format: the map and the messages keep their bytes")
     CHECK(hex(report) ==
           "020700000000000000221100000000000003000000000000000109000000000000000001020000000000"
           "000001000000000001000000440000000000000006000000000000000100010000000100020000000000"
-          "010002020000000000000000000000000000000000f03f0400000000000000");
+          "010002020000000000000000000000000000000000f03f040000000000000050000000");
     CHECK(hex(message::encode(perdure::detail::map_answer{7, true, false, map})) ==
           "0307000000000000000100" + hex(map));
     CHECK(hex(perdure::detail::node_directory::encode_map_file(2, map))
               .starts_with("504453484152443102000000c6000000" + hex(map)));
     CHECK(message::decode<shard_map>(map) == sample_map());
     CHECK(message::decode<node_report>(report) == sample_report());
+
+    auto without_sizes = sample_report(); // As perdure 0.8 sends it.
+    without_sizes.copies[0].kib = 0;
+    CHECK(message::decode<node_report>(std::span(report).first(report.size() - 4)) ==
+          without_sizes);
 }
 
 TEST_CASE("sharded format: a key keeps its shard")

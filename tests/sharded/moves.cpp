@@ -4,6 +4,7 @@
 // Nodes of a sharded state that come, go and fail.
 
 #include "fleet.hpp"
+#include "support/depth.hpp"
 
 #include <algorithm>
 #include <cstddef>
@@ -41,15 +42,12 @@ TEST_CASE("sharded: three nodes become five and three, and no call fails")
 
     REQUIRE(!f.add(4));
     REQUIRE(!f.add(5, 2));
-    std::uint32_t most_moves = 0;
     f.await([&] {
         auto const s = f[1].status();
-        most_moves = std::max(most_moves, s.moves);
         for (auto const& g : s.shards)
             REQUIRE(g.voters.size() - g.lagging.size() >= 3);
         return s.nodes.size() == 5 && s.misplaced == 0;
     });
-    CHECK(most_moves <= 8); // Four transfers, and the removals after the previous four.
     f.await([&] {
         auto const nodes = f[1].status().nodes;
         auto const [least, most] =
@@ -72,6 +70,57 @@ TEST_CASE("sharded: three nodes become five and three, and no call fails")
     f.machines.crash("node3");
     CHECK(f.run<long>(f[4]["a"].async_execute_once("early", "a", 1)).second == 1);
     CHECK(f.sum(5) == calls.succeeded + 1);
+}
+
+TEST_CASE("sharded: a fourth node gets 26 small shards a second")
+{
+    auto const shards = by_depth(1024U, 128U, 128U);
+    fleet f(shards);
+    f.found(3);
+    f.fill(1, 100);
+    f.start(4);
+    auto& first = f[1];
+    auto const began = f.machines.now();
+    REQUIRE(!f.add(4));
+    while (first.status().misplaced != 0 && f.machines.now() - began < 1min)
+        f.machines.run_for(100ms);
+    auto const took = (f.machines.now() - began) / 1ms;
+    CAPTURE(took);
+    CHECK(first.status().nodes[3].copies > shards * 2 / 3);
+    CHECK(took <= 30'000 * shards / 1024);
+    CHECK(f.sum(4) == 100);
+}
+
+TEST_CASE("sharded: large shards move at the rate of the option")
+{
+    constexpr std::uint64_t shard_bytes = 200'000, rate = 100'000;
+    fleet f(16);
+    f.options.move_bytes_per_second = rate;
+    f.found(3);
+    for (std::uint32_t n = 0; n != 16; ++n) {
+        auto const shard = f[1][perdure::shard_key::of_shard(n)];
+        REQUIRE(!f.run<long>(shard.async_execute(std::string(shard_bytes, 'x'), 1)).first);
+    }
+    if (GENERATE(false, true)) { // The sizes then come from the snapshots.
+        for (member_id id = 1; id <= 3; ++id) {
+            REQUIRE(!f.error_of(f[id].async_close()));
+            f.machines.restart(fleet::name(id));
+            f.machines.run_for(5s);
+        }
+    }
+    f.start(4);
+    auto const began = f.machines.now();
+    auto const seconds = [&] {
+        return static_cast<std::uint64_t>((f.machines.now() - began) / 1s);
+    };
+    auto const moved_bytes = [&] { return f[1].status().nodes[3].copies * shard_bytes; };
+    REQUIRE(!f.add(4));
+    f.await([&] {
+        REQUIRE(moved_bytes() <= (seconds() + 2) * rate + shard_bytes);
+        return f[1].status().misplaced == 0;
+    });
+    CHECK(moved_bytes() >= 8 * shard_bytes);
+    CHECK(seconds() <= moved_bytes() * 3 / 2 / rate);
 }
 
 TEST_CASE("sharded: one node with one copy grows, and hands everything over")

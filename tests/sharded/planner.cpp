@@ -9,6 +9,7 @@
 #include <perdure/sharded/detail/shard_planner.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 namespace {
@@ -57,4 +58,23 @@ TEST_CASE("sharded planner: its own pause makes no node silent")
     for (auto const more : {1s, 2s, 3s})
         reports.advance(perdure::time_point(1h + more));
     CHECK(reports.of(1) == nullptr);
+}
+
+TEST_CASE("sharded planner: a node takes two large moves at a time, or many small ones")
+{
+    auto const [kib, expected] = GENERATE(table<std::uint32_t, int>(
+        {{4, 64}, {1024, 16}, {8192, 2}, {0, 2}, {60'000, 2}, {1'000'000, 1}}));
+    detail::node_reports reports;
+    for (auto const time : {0s, 1s, 2s})
+        reports.advance(perdure::time_point(time));
+    reports.add(1, {.copies = {{.group = 0, .leader = 1, .kib = kib}}});
+    detail::move_pace pace(2, 64U << 20);
+    pace.begin_plan(reports);
+    int begun = 0;
+    for (; pace.allows(1, 2); ++begun)
+        pace.begin(0, 1, 2);
+    CHECK(begun == expected);
+    CHECK(!pace.allows(3, 2));
+    CHECK(!pace.allows(1, 3));
+    CHECK(pace.allows(3, 4));
 }

@@ -31,7 +31,7 @@ inline perdure::detail::node_report sample_report()
             .is_current = true,
             .founding = 9,
             .facts = {1, 2},
-            .copies = {{0, 1, {0x44, 6, {1}, {2}}}},
+            .copies = {{0, 1, {0x44, 6, {1}, {2}}, 0x50}},
             .changes = {{perdure::detail::node_request::kind::drain, {.id = 2}, 4}}};
 }
 

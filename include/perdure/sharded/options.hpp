@@ -78,11 +78,16 @@ struct sharded_options {
     /// Too high: shards lack a copy for longer.
     /// Too low: a reboot moves all of a node's data away and back.
     std::chrono::nanoseconds replace_after = std::chrono::minutes(5);
-    /// The most copies that one node sends and receives concurrently; at least 1. A node also begins
-    /// to receive at most four copies a second.
+    /// The most copies that one node sends and receives concurrently; at least 1. A copy below 8 MiB
+    /// counts as that fraction of one, but at least as a 32nd.
     /// Too high: moves take more of the network and the disk from calls.
     /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
+    /// The bytes a second that one node sends and receives for moves, on average; at least 1024. Each
+    /// copy travels at full speed, and the next one waits. A database counts as 16 MiB.
+    /// Too high: moves take more of the network and the disk from calls.
+    /// Too low: a lost node is replaced slowly.
+    std::uint64_t move_bytes_per_second = std::uint64_t{64} << 20;
 
     /** The most bytes of calls that wait for their answers, apart from the commands at this node's own
      *  copies, which `memory` limits. Each counts 512 bytes more than its encoded size. More calls are

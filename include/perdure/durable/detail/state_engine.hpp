@@ -47,6 +47,7 @@ struct state_status {
     std::size_t clients = 0;
     error_code snapshot_error{};
     bool is_rebuilding = false; ///< A command threw, and the state has not caught up since.
+    std::uint64_t bytes = 0;    ///< Of the last snapshot and the commands since.
 };
 
 /// The engine that runs the first state of a log, as all states on that log share it.
@@ -129,7 +130,8 @@ public:
     shared_function<void(error_code)> admit_query(std::size_t bytes, F f)
     {
         if (auto counted = queries_->admit(bytes))
-            return [f = std::move(f), counted = std::move(counted)](error_code ec) mutable { f(ec); };
+            return
+                [f = std::move(f), counted = std::move(counted)](error_code ec) mutable { f(ec); };
         f(overloaded_by(command_limit::waiting_queries));
         return nullptr;
     }

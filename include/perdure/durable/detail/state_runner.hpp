@@ -100,8 +100,12 @@ public:
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
     state_status status() const noexcept override
     {
-        return {applied(), core_.requests() + answers_.size(), parts_.storage->clients(),
-                saver_.error(), core_.is_rebuilding()};
+        return {applied(),
+                core_.requests() + answers_.size(),
+                parts_.storage->clients(),
+                saver_.error(),
+                core_.is_rebuilding(),
+                saver_.schedule().next_bytes()};
     }
     state_metrics metrics() const override
     {

@@ -67,6 +67,8 @@ inline void validate(sharded_options const& o)
     require(o.replace_after >= std::chrono::seconds(1), "replace_after", o.replace_after,
             "at least a second");
     require(o.moves_max != 0, "moves_max", 0, "at least 1");
+    require(o.move_bytes_per_second >= 1024, "move_bytes_per_second", o.move_bytes_per_second,
+            "at least 1024");
 }
 
 /** The default memory budget, if the log has so many bytes of space.

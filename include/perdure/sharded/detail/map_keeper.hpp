@@ -156,7 +156,8 @@ private:
         next_campaign_ = world_.now() + std::chrono::milliseconds(500);
         candidacy_ = caller<coordination_lease>([this](coordination_lease lock) {
             lock_ = std::move(lock);
-            planner_.emplace(options_.replace_after, options_.moves_max);
+            planner_.emplace(options_.replace_after, options_.moves_max,
+                             options_.move_bytes_per_second);
             has_planned_ = true;
         });
         store_->lease(key("planner"), std::to_string(options_.self), lock_time, candidacy_);

@@ -27,6 +27,7 @@
 #include <perdure/world/detail/waiter.hpp>
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -157,6 +158,8 @@ public:
             if (c.at != phase::open || c.status.leader == 0)
                 continue;
             all.push_back({n, c.status.leader});
+            if (c.status.leader == options_.self)
+                all.back().kib = kib_of(n, c);
             if (c.status.leader != options_.self || c.change == change_request::kind::remove)
                 continue;
             // A new leader has not heard yet what its followers have stored.
@@ -192,6 +195,16 @@ private:
         using std::chrono::nanoseconds, std::chrono::seconds;
         return std::clamp<nanoseconds>(options_.patience, seconds(1),
                                        std::max<nanoseconds>(seconds(5), 8 * election_timeout));
+    }
+
+    /// It is coarse, because each change causes a report. The snapshots of a database lack its files.
+    std::uint32_t kib_of(group_number n, shard_copy const& c) const
+    {
+        if (types_.database && n != map_group)
+            return 0;
+        auto const kib = std::min<std::uint64_t>(c.engine.state->status().bytes >> 10, 1U << 31);
+        auto const unit = std::max<std::uint64_t>(std::bit_floor(kib) / 4, 4);
+        return static_cast<std::uint32_t>((kib / unit + 1) * unit);
     }
 
     /// The first founder of a restored shard must not stand in for its lost directory.

@@ -32,6 +32,7 @@ struct copy_report {
     /// Only from a leader, and not while it removes a member. Until a quorum has stored that
     /// removal, the group may still need the removed member.
     group_facts facts{};
+    std::uint32_t kib = 0; ///< Only from a leader: the size of a move, rounded up. 0: not known.
 
     friend bool operator==(copy_report const&, copy_report const&) = default;
 };
@@ -106,6 +107,9 @@ void fields(auto& io, is<node_report> auto& r)
 {
     io(r.clock, r.identity, r.version, r.is_current, r.founding, r.is_closing, r.facts, r.copies,
        r.changes);
+    if (io.has_more()) // perdure 0.8 sends no sizes.
+        for (auto& c : r.copies)
+            io(c.kib);
 }
 void fields(auto& io, is<map_answer> auto& a)
 {
@@ -116,6 +120,7 @@ void fields(auto& io, is<map_answer> auto& a)
 struct writer {
     byte_writer out;
 
+    static bool has_more() { return true; }
     void operator()(auto const&... all) { (put(all), ...); }
     template <class T>
     void put(std::vector<T> const& all)
@@ -138,6 +143,7 @@ struct writer {
 struct reader {
     byte_reader in;
 
+    bool has_more() const { return in.remaining() != 0; }
     void operator()(auto&... all) { (get(all), ...); }
     template <class T>
     void get(std::vector<T>& all)

@@ -6,10 +6,12 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/health.hpp>
+#include <perdure/sharded/detail/move_pace.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
+#include <perdure/sharded/options.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -43,8 +45,9 @@ constexpr std::uint64_t bit_of(problem_kind k) noexcept
  */
 class shard_planner {
 public:
-    shard_planner(std::chrono::nanoseconds replace_after, std::uint32_t moves_max)
-        : replace_after_(replace_after), moves_max_(moves_max)
+    shard_planner(std::chrono::nanoseconds replace_after, std::uint32_t moves_max,
+                  std::uint64_t bytes_per_second = sharded_options().move_bytes_per_second)
+        : replace_after_(replace_after), pace_(moves_max, bytes_per_second)
     {
     }
 
@@ -66,6 +69,7 @@ public:
                 ready_.insert(n.id);
         if (!map.has_own_group && !placement_.of(map_group).empty())
             map.keepers.wanted = placement_.of(map_group);
+        pace_.begin_plan(reports);
         plan_moves(map);
         plan_leaders(map);
         remove_drained(map);
@@ -76,7 +80,6 @@ public:
 private:
     using duration = std::chrono::nanoseconds;
 
-    static constexpr std::chrono::milliseconds move_interval{250};
     static constexpr std::size_t hand_overs_max = 16;
     static constexpr std::chrono::seconds hand_over_time{3};
     /// A group may reject its new leader, for example because its link is slow.
@@ -179,7 +182,6 @@ private:
 
     void plan_moves(shard_map& map)
     {
-        std::map<member_id, std::uint32_t> transfers;
         std::vector<group_number> movable;
         map.misplaced = 0;
         for (auto const n : map.groups()) {
@@ -194,10 +196,8 @@ private:
             else
                 give_up_hopeless_move(map, g);
             for (auto const id : g.wanted)
-                if (!has_node(g.voters, id) && !is_away(*map.node(id))) {
-                    ++transfers[id];
-                    ++transfers[g.leader];
-                }
+                if (!has_node(g.voters, id) && !is_away(*map.node(id)))
+                    pace_.count(n, g.leader, id);
         }
         // Groups that lack a copy come first.
         std::ranges::stable_partition(movable, [&map](group_number n) {
@@ -206,7 +206,7 @@ private:
                    });
         });
         for (auto const n : movable)
-            begin_move(map, n, transfers);
+            begin_move(map, n);
     }
 
     /// A move waits for all its wanted members, so it must not want one that will never come.
@@ -226,7 +226,7 @@ private:
             g.wanted = std::move(voters);
     }
 
-    void begin_move(shard_map& map, group_number n, std::map<member_id, std::uint32_t>& transfers)
+    void begin_move(shard_map& map, group_number n)
     {
         auto& g = *map.group(n);
         // A copy that must go does not wait for a silent node, which may never return.
@@ -236,8 +236,7 @@ private:
             refuge_.update(map, true);
         auto const& belongs = (must_leave ? refuge_ : placement_).of(n);
         auto const arrives = std::ranges::find_if(belongs, [&](member_id id) {
-            return !has_node(g.wanted, id) && ready_.contains(id) && transfers[id] < moves_max_ &&
-                   transfers[g.leader] < moves_max_ && next_move_[id] <= now_;
+            return !has_node(g.wanted, id) && ready_.contains(id) && pace_.allows(g.leader, id);
         });
         mapped_node const* newcomer = nullptr;
         if (g.wanted.size() <= voters_for(map, n)) {
@@ -245,9 +244,7 @@ private:
                 return;
             newcomer = map.node(*arrives);
             insert_node(g.wanted, *arrives);
-            ++transfers[*arrives];
-            ++transfers[g.leader];
-            next_move_[*arrives] = now_ + move_interval;
+            pace_.begin(n, g.leader, *arrives);
         }
         // A copy that must go comes first, and then one that is away. One in the newcomer's zone
         // keeps the shard spread between its moves.
@@ -296,13 +293,12 @@ private:
     }
 
     duration replace_after_;
-    std::uint32_t moves_max_;
+    move_pace pace_;
     duration now_{}; ///< All times are those of node_reports::clock().
     shard_placement placement_;
     shard_placement refuge_;    ///< Without the silent nodes.
     std::set<member_id> ready_; ///< The nodes that can take a copy or lead now.
     std::map<member_id, duration> away_since_;
-    std::map<member_id, duration> next_move_;
     std::vector<duration> handed_over_; ///< By shard.
 };
 
