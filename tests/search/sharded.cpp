@@ -76,6 +76,8 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
     r.draw("adds_itself", o.adds_itself, {true});
     r.draw("moves_max", o.moves_max, {1, 8});
+    r.draw("move_bytes_per_second", o.move_bytes_per_second, {32'768});
+    r.draw("bytes_waiting_max", o.bytes_waiting_max, {20'000});
     r.draw("storage.snapshot_every_bytes", o.storage.snapshot_every_bytes, {500}, 2);
     if (r.has("memory", 0.5))
         o.memory = std::make_shared<perdure::memory_budget>(32768);
@@ -214,11 +216,11 @@ private:
             done(ec);
         });
         if (r.look)
-            n.object->async_query(r.key, &shard_of_cells::at, r.key, std::move(ended));
+            (*n.object)[r.key].async_query(&shard_of_cells::at, r.key, std::move(ended));
         else if (repeats != 0)
-            n.object->async_execute_once(r.key, text(r.value), r, std::move(ended));
+            (*n.object)[r.key].async_execute_once(text(r.value), r, std::move(ended));
         else
-            n.object->async_execute(r.key, r, std::move(ended));
+            (*n.object)[r.key].async_execute(r, std::move(ended));
     }
     /// A caller makes one call after the other, until one fails.
     void keep_calling(node& n, random_stream random, int left)

@@ -77,7 +77,7 @@ TEST_CASE("sharded format: version 2 only appends, and reads version 1")
     std::string const details = "282300000405000000000000000101000301000000780100060000000100000079"
                                 "01010007000000010008000000";
     CHECK(hex(message::encode(report))
-              .ends_with("820203000000633a310900000000000000010003000000010005000000" + details));
+              .ends_with("820203000000633a310900000000000000010003000000010005000000" + details + "50000000"));
     CHECK(message::decode<node_report>(message::encode(report)) == report);
     CHECK(hex(message::encode(detail::keeper_view{{{1, {2, 3}, report.details}}, {4}, {0}})) ==
           "04010001000000020300000000000000" + details + "010004000000010000000000");

@@ -13,6 +13,7 @@
 #include <perdure/sharded/node.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -55,7 +56,7 @@ struct sharded_options {
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// As replicated_options::consensus, for each shard.
-    replica_options consensus = replicated_options().consensus;
+    replica_options consensus{};
     /// As replicated_options::network. All shards share these connections.
     peer_link_options network{};
     /// As replicated_options::storage, for each shard. `log` is the log that they share, and
@@ -79,11 +80,25 @@ struct sharded_options {
     /// Too high: shards lack a copy for longer.
     /// Too low: a reboot moves all of a node's data away and back.
     std::chrono::nanoseconds replace_after = std::chrono::minutes(5);
-    /// The most copies that one node sends and receives concurrently; at least 1. A node also begins
-    /// to receive at most four copies a second.
+    /// The most copies that one node sends and receives concurrently; at least 1. A copy below 8 MiB
+    /// counts as that fraction of one, but at least as a 32nd.
     /// Too high: moves take more of the network and the disk from calls.
     /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
+    /// The bytes a second that one node sends and receives for moves, on average; at least 1024. Each
+    /// copy travels at full speed, and the next one waits. A database counts as 16 MiB.
+    /// Too high: moves take more of the network and the disk from calls.
+    /// Too low: a lost node is replaced slowly.
+    std::uint64_t move_bytes_per_second = std::uint64_t{64} << 20;
+
+    /** The most bytes of calls that wait for their answers, apart from the commands at this node's own
+     *  copies, which `memory` limits. Each counts 512 bytes more than its encoded size. More calls are
+     *  refused with errc::overloaded. One of several shards gets at most half, so that a dead one leaves
+     *  room for the others.
+     *
+     *  Too high: an outage takes more memory. Too low: bursts are refused.
+     */
+    std::size_t bytes_waiting_max = std::size_t{256} << 20;
     /// If true, a node that the cluster does not have adds itself, with its entry in `nodes`. A
     /// drained one stays out until its next start, and then returns without its old copies.
     bool adds_itself = false;

@@ -35,6 +35,7 @@ struct copy_report {
     /// Only from a leader, and not while it removes a member. Until a quorum has stored that
     /// removal, the group may still need the removed member.
     group_facts facts{};
+    std::uint32_t kib = 0; ///< Only from a leader: the size of a move, rounded up. 0: not known.
 
     friend bool operator==(copy_report const&, copy_report const&) = default;
 };
@@ -200,6 +201,8 @@ void additions(auto& io, is<shard_map> auto& m)
 void additions(auto& io, is<node_report> auto& r)
 {
     io(r.wants, r.address, r.stamp, r.stopped, r.rivals, r.details);
+    for (auto& c : r.copies)
+        io(c.kib);
 }
 
 // These two add lists, reals and problems to the fields of detail/fields.hpp.

@@ -142,10 +142,10 @@ public:
 
     void abandon() override { end(asio::error::operation_aborted); }
 
-    void execute(waiting_operation& who, any_command& command, std::nullptr_t,
+    void execute(waiting_operation& who, any_command& command, client_command const* from,
                  shard_key key) override
     {
-        router_.execute(meter_->timed(who, command), command, key);
+        router_.execute(meter_->timed(who, command), command, from, key);
     }
     void query(shard_key key, shard_query q) override
     {
