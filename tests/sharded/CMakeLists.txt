@@ -5,6 +5,7 @@ if(PERDURE_SANITIZER STREQUAL "address") # Its fleets take about forty times as 
 endif()
 perdure_test(throwing.cpp PARTS sharded simulation LABELS sim)
 perdure_test(founding.cpp PARTS sharded simulation LABELS sim)
+perdure_test(backup.cpp PARTS sharded simulation LABELS sim)
 perdure_test(storage.cpp PARTS sharded simulation wal_aes_gcm LABELS sim)
 perdure_test(real.cpp PARTS sharded LABELS asio address threads)
 perdure_test(planner.cpp PARTS sharded LABELS core)

@@ -69,6 +69,11 @@ public:
             << " are not in place\n";
         if (with_nodes) {
             out << table();
+            if (status_.backup_age)
+                out << (*status_.backup_age == 0s
+                            ? "backup: keeps up"
+                            : "backup: " + std::to_string(*status_.backup_age / 1s) + " s behind")
+                    << '\n';
             for (std::uint32_t n = 0; n != status_.shards.size(); ++n)
                 if (auto const& g = status_.shards[n]; !g.voters.empty() && g.voters != g.wanted)
                     out << "move: shard " << n << " from node "
@@ -91,6 +96,8 @@ public:
                                 {"current", status_.current},     {"moves", status_.moves},
                                 {"misplaced", status_.misplaced}, {"problems", array(problems_)},
                                 {"notes", array(notes_)}};
+        if (status_.backup_age)
+            out["backup_age_seconds"] = *status_.backup_age / 1s;
         if (!with_nodes)
             return json_line(out) + '\n';
         boost::json::array nodes, shards;

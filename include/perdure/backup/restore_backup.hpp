@@ -43,6 +43,24 @@ restored_backup restore_directory(backup_storage& storage, std::string const& di
     return done;
 }
 
+/// The work of list_backup(), for any back end.
+inline std::vector<restorable_range> list_ranges(backup_storage& storage,
+                                                 log_packing const& packing, error_code& ec)
+{
+    auto listed = storage.list(ec);
+    for (int attempt = 1; !ec; ++attempt) {
+        auto ranges = backup_reading::read_ranges(storage, listed, packing.encryption.get(), ec);
+        // A running backup may have removed objects meanwhile.
+        error_code unlisted;
+        auto const before = std::exchange(listed, storage.list(unlisted));
+        if (unlisted || attempt == 4 ||
+            std::ranges::includes(listed, before, {}, &stored_object::name, &stored_object::name))
+            return ranges;
+        ec = {};
+    }
+    return {};
+}
+
 } // namespace detail
 
 /** Restores a backup of basic_backup into a directory, in which the durable state can be opened.
@@ -98,19 +116,7 @@ std::vector<restorable_range> list_backup(Backend& from, error_code& ec,
                                           log_packing const& packing = {})
 {
     detail::backup_storage_of<Backend&> storage(from);
-    auto listed = storage.list(ec);
-    for (int attempt = 1; !ec; ++attempt) {
-        auto ranges =
-            detail::backup_reading::read_ranges(storage, listed, packing.encryption.get(), ec);
-        // A running backup may have removed objects meanwhile.
-        error_code unlisted;
-        auto const before = std::exchange(listed, storage.list(unlisted));
-        if (unlisted || attempt == 4 ||
-            std::ranges::includes(listed, before, {}, &stored_object::name, &stored_object::name))
-            return ranges;
-        ec = {};
-    }
-    return {};
+    return detail::list_ranges(storage, packing, ec);
 }
 
 } // namespace perdure

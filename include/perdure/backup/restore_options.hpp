@@ -10,6 +10,7 @@
 #include <perdure/wal/position.hpp>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,6 +36,9 @@ struct restore_point {
     /// Lets the restored state continue this backup, as the next history. Its backup then takes the
     /// storage over, and stops any state that still writes there. Leave it off for a drill.
     bool continues_backup = false;
+    /// Lets restore_shards() continue although some shards may lack commands: their backups have not
+    /// reached `unix_ms`, or lag the others by over two minutes. restored_shards::lagging names them.
+    bool accepts_lag = false;
 };
 
 /// The result of restore_backup().
@@ -54,6 +58,15 @@ struct restored_backup {
     /// The first restored record whose time is after the wanted one, or 0. A clock went back after
     /// it, so later records have earlier times. To leave it out, restore by position.
     position first_late = 0;
+};
+
+/// The result of restore_shards().
+struct restored_shards {
+    /// All shards of the cluster have all commands from before this time, in milliseconds since 1970.
+    /// 0: unknown, because perdure 0.8 has written the backup.
+    std::uint64_t complete_unix_ms = 0;
+    std::vector<std::uint32_t> lagging{}; ///< The shards that only `accepts_lag` has let pass.
+    std::map<std::uint32_t, restored_backup> share{}; ///< The shards that this node has restored.
 };
 
 /// Positions and times of a backup that can all be restored. Times are milliseconds since 1970.

@@ -23,8 +23,9 @@
 
 namespace perdure {
 
-/// A function that returns the back end for one shard's backup, such as an object_backend with
-/// `take_over`. Its argument, like "shard-7-of-64/", belongs after the prefix of the whole backup.
+/// A function that returns the back end for one part of a cluster's backup, such as an object_backend
+/// with `take_over`. Its argument, like "shard-7-of-64/" or "cluster/", belongs after the prefix of
+/// the whole backup.
 template <class Connect>
 concept shard_storage = std::invocable<Connect&, std::string const&> &&
                         snapshot_backend<std::invoke_result_t<Connect&, std::string const&>>;
@@ -37,7 +38,11 @@ concept shard_storage = std::invocable<Connect&, std::string const&> &&
  *      });
  *
  *  Each shard has the basic_backup of a group, which its leader sends. The options, and the cost,
- *  apply to each shard. The node's problems list the errors.
+ *  apply to each shard. Each node also stores up to when its shards are complete, once a minute, and
+ *  every ten seconds while they change.
+ *
+ *  The node's problems list the errors, and sharded_status::backup_age covers all nodes. A node that
+ *  leads shards without a backup, while another node has one, lists `backup_failed`.
  *
  *  @par Thread safety  Construct, use and destroy it on the node's executor.
  */
@@ -50,21 +55,14 @@ public:
               shard_storage Connect>
     basic_sharded_backup(Source&& source, basic_sharded<State, Command, World, Codec> const& node,
                          Connect connect, backup_options options = {})
-        : backups_(std::make_shared<detail::shard_backups>(detail::erase_source<World>(source)))
+        : backups_(detail::make_shard_backups(detail::erase_source<World>(source),
+                                              detail::connector_of(std::move(connect)), options))
     {
-        backups_->options = detail::checked(std::move(options));
-        backups_->connect = detail::connector_of(std::move(connect));
         engine_of(node)->observe(backups_);
     }
 
     /// The progress of each copy on this node, by shard. Only those that it leads have a position.
-    std::map<std::uint32_t, backup_status> status() const
-    {
-        std::map<std::uint32_t, backup_status> all;
-        for (auto const& [shard, backup] : backups_->all)
-            all[shard] = backup->status();
-        return all;
-    }
+    std::map<std::uint32_t, backup_status> status() const { return backups_->status(); }
 
 private:
     std::shared_ptr<detail::shard_backups> backups_;
@@ -76,23 +74,31 @@ private:
  *  differ from the old ones, but `shards` must not. Each node restores its share, with
  *  restore_backup(). The founding waits until all have done so. After a failure or a crash, repeat it.
  *
- *  @param source  as for the constructor of basic_sharded
- *  @param to      the point in time, and the keys of an encrypted backup. Positions differ by shard.
+ *  It first checks how far all shards have come. An idle shard does not lag. A backup of perdure 0.8
+ *  lacks the data for this check, and passes it.
+ *
+ *  @param source    as for the constructor of basic_sharded
+ *  @param to        the point in time, and the keys of an encrypted backup. Positions differ by shard.
+ *  @param progress  is called with the number and the result of each shard that this node has restored
  *  @throws std::invalid_argument naming field, value and rule. boost::system::system_error, which
- *          names the shard: the errors of restore_backup(), and file_exists if a node has used the directory.
+ *          names the shard: the errors of restore_backup(), file_exists if a node has used the
+ *          directory, and acknowledged_data_lost: see restore_point::accepts_lag.
  */
 template <class World = system_world, world_source<World> Source, shard_storage Connect>
-void restore_shards(Source&& source, sharded_options const& options, Connect connect,
-                    restore_point const& to = {})
+restored_shards
+restore_shards(Source&& source, sharded_options const& options, Connect connect,
+               restore_point const& to = {},
+               std::function<void(std::uint32_t, restored_backup const&)> const& progress = {})
 {
-    detail::restore_node(detail::erase_source<World>(source), options,
-                         detail::connector_of(std::ref(connect)), to);
+    return detail::restore_node(detail::erase_source<World>(source), options,
+                                detail::connector_of(std::ref(connect)), to, progress);
 }
 
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/backup/backup.hpp>
+#include <perdure/sharded/detail/node_backup.hpp>
 #include <perdure/sharded/detail/restore_node.hpp>
 #endif
 

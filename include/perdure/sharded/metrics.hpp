@@ -37,6 +37,9 @@ void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
     m.gauge("perdure_sharded_misplaced_shards", "Shards that move, or wait for a move.",
             s.misplaced, l);
     m.gauge("perdure_sharded_map_current", "1 if the map was confirmed lately.", s.current, l);
+    if (s.backup_age)
+        m.gauge("perdure_backup_age_seconds",
+                "The age of the oldest command that the backup lacks.", *s.backup_age, l);
     for (auto const& n : s.nodes)
         if (n.id == s.self) {
             m.gauge("perdure_sharded_copies", "This node's copies.", n.copies, l);

@@ -8,7 +8,9 @@
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/sharded/node.hpp>
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <vector>
 
@@ -50,6 +52,9 @@ struct sharded_status {
     std::uint32_t misplaced = 0;
     /// The faults that this node knows of, with causes and remedies.
     std::vector<health_problem> problems{};
+    /// The age of the oldest command that the backup of any shard lacks. Unset if no node has a backup.
+    /// For other nodes' shards it is up to a fifth too low, and 0 below backup_options::every plus 10 s.
+    std::optional<std::chrono::nanoseconds> backup_age{};
 };
 
 /// On one line, for people.

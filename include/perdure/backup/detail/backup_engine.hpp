@@ -10,11 +10,20 @@
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace perdure::detail {
+
+/// The storage has all commands that a group had committed by a time.
+struct backup_reach {
+    std::uint64_t group = 0; ///< Its identity.
+    position last = 0;       ///< As in backup_status.
+    std::uint64_t unix_ms = 0;
+};
 
 /// The engine of basic_backup, whose functions have the same names and document these.
 class backup_engine : public call_target {
@@ -25,6 +34,8 @@ public:
     virtual void open(waiting<>) = 0;
     virtual void reach(position, waiting<>) = 0;
     virtual backup_status status() const = 0;
+    /// Only a leader knows this, once its storage has a state.
+    virtual std::optional<backup_reach> reached() const = 0;
     /// The state's directory.
     virtual std::string const& directory() const noexcept = 0;
     virtual void abandon() = 0;

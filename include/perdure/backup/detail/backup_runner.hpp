@@ -96,6 +96,17 @@ public:
         return s;
     }
 
+    std::optional<backup_reach> reached() const override
+    {
+        auto const s = status();
+        if (s.last == 0 || log() == nullptr || !log()->leads(world_.now_with_suspend()))
+            return std::nullopt;
+        // The present millisecond may still get commands.
+        auto const age = static_cast<std::uint64_t>(s.age / std::chrono::milliseconds(1)) + 1;
+        auto const now = options_.unix_time_ms();
+        return backup_reach{log()->id().high, s.last, now - (std::min)(now, age)};
+    }
+
     void open(waiting<> who) override
     {
         error_code ec;

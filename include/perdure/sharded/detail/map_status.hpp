@@ -11,8 +11,10 @@
 #include <perdure/sharded/status.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -51,9 +53,24 @@ inline std::set<member_id> needed_nodes(shard_map const& map)
     return needed;
 }
 
+/// See sharded_status::backup_age. A silent node's shards have other leaders.
+inline std::optional<std::chrono::nanoseconds> backup_age_of(shard_map const& map)
+{
+    bool has_backup = false;
+    std::uint32_t seconds = 0;
+    for (auto const& n : map.nodes) {
+        has_backup = has_backup || n.facts.has_backup;
+        seconds = (std::max)(seconds, n.is_silent ? 0 : n.facts.backup_age_s);
+    }
+    if (!has_backup)
+        return std::nullopt;
+    return std::chrono::seconds(seconds);
+}
+
 inline sharded_status status_of(shard_map const& map, bool is_current)
 {
     sharded_status s{.identity = map.identity, .current = is_current, .misplaced = map.misplaced};
+    s.backup_age = backup_age_of(map);
     auto const needed = needed_nodes(map);
     for (auto const& n : map.nodes) {
         s.nodes.push_back(

@@ -112,6 +112,30 @@ void fields(auto& io, is<map_answer> auto& a)
     io(a.clock, a.confirms, a.may_change, a.map);
 }
 
+// The facts about backups follow all fields of perdure 0.8, which ignores them.
+inline constexpr std::uint8_t backup_tag = 0x42;
+void backup_fields(auto& io, is<node_report> auto& r)
+{
+    io(r.facts.has_backup, r.facts.backup_age_s);
+}
+void backup_fields(auto& io, is<shard_map> auto& m)
+{
+    for (auto& n : m.nodes)
+        io(n.facts.has_backup, n.facts.backup_age_s);
+}
+inline bool has_backup_fields(node_facts const& f)
+{
+    return f.has_backup || f.backup_age_s != 0;
+}
+inline bool has_backup_fields(node_report const& r)
+{
+    return has_backup_fields(r.facts);
+}
+inline bool has_backup_fields(shard_map const& m)
+{
+    return std::ranges::any_of(m.nodes, [](auto const& n) { return has_backup_fields(n.facts); });
+}
+
 // These two add lists and reals to the fields of detail/fields.hpp.
 struct writer {
     byte_writer out;
@@ -166,7 +190,13 @@ template <class T>
 std::vector<std::byte> encode(T const& value)
 {
     std::vector<std::byte> bytes;
-    writer{byte_writer(bytes)}(kind_of<T>, value);
+    writer io{byte_writer(bytes)};
+    io(kind_of<T>, value);
+    if constexpr (!std::same_as<T, map_answer>)
+        if (has_backup_fields(value)) {
+            io(backup_tag);
+            backup_fields(io, value);
+        }
     return bytes;
 }
 
@@ -198,6 +228,9 @@ std::optional<T> decode(std::span<std::byte const> bytes)
         return std::nullopt;
     T value;
     io(value);
+    if constexpr (!std::same_as<T, map_answer>)
+        if (io.in.remaining() != 0 && io.in.u8() == backup_tag)
+            backup_fields(io, value);
     return io.in.ok() && is_valid(value) ? std::optional(std::move(value)) : std::nullopt;
 }
 

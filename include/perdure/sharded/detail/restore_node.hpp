@@ -6,7 +6,9 @@
 
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/error.hpp>
+#include <perdure/sharded/detail/backup_survey.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
@@ -15,14 +17,60 @@
 
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace perdure::detail {
 
+inline std::string restoring_text(std::uint32_t shard, std::uint32_t shards)
+{
+    return "restoring " + backup_name(shard, shards) +
+           ", whose name must have the backup's number of shards";
+}
+
+/// @param flaw  completes "the backup of shard 3"
+[[noreturn]] inline void refuse_lag(std::vector<std::uint32_t> const& shards,
+                                    std::string const& flaw)
+{
+    throw boost::system::system_error(
+        errc::acknowledged_data_lost,
+        "the backup of shard " + list_text(shards) + ' ' + flaw +
+            "; to restore what it has, set restore_point::accepts_lag, or pass --accept-lag");
+}
+
+/// Every node judges all shards, so that none restores a time that another one refuses.
+inline restored_shards judge_backup(shard_connector const& connect, std::uint32_t shards,
+                                    restore_point const& to)
+{
+    backup_survey survey(connect);
+    if (!survey.counts().empty())
+        survey.read_shards(shards, to);
+    restored_shards done{(std::min)(survey.complete_ms(), to.unix_ms), survey.lagging(to.unix_ms)};
+    if (to.accepts_lag)
+        return done;
+    if (!survey.faults().empty())
+        throw boost::system::system_error(survey.faults().front().cause,
+                                          "reading how far the backup has come, in " +
+                                              survey.faults().front().storage);
+    for (std::uint32_t n = 0; n != survey.shards().size(); ++n)
+        if (survey.shards()[n].ranges.empty())
+            throw boost::system::system_error(errc::no_snapshot, restoring_text(n, shards));
+    if (!done.lagging.empty())
+        refuse_lag(done.lagging,
+                   std::string(to.unix_ms == restore_point().unix_ms
+                                   ? "lags the others by over two minutes, or has lost its end"
+                                   : "has not reached the wanted time") +
+                       ". All shards reach the time " + std::to_string(done.complete_unix_ms) +
+                       ", in milliseconds since 1970");
+    return done;
+}
+
 template <class World>
-void restore_node(World const& world, sharded_options const& options,
-                  shard_connector const& connect, restore_point const& to)
+restored_shards restore_node(World const& world, sharded_options const& options,
+                             shard_connector const& connect, restore_point const& to,
+                             restore_progress const& progress)
 {
     validate(options);
     option_check{"sharded_options::"}(options.self != 0 && options.joins == 0, "joins",
@@ -46,21 +94,30 @@ void restore_node(World const& world, sharded_options const& options,
             node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
     check(ec, "restoring into " + options.directory);
 
+    auto done = judge_backup(connect, options.shards, to);
     auto const first = first_map(options);
     for (std::uint32_t n = 0; n != options.shards; ++n) {
         if (first.shards[n].wanted.front() != options.self)
             continue;
-        auto const name = backup_name(n, options.shards);
-        auto const storage = connect(name);
-        restore_directory(*storage, found.path + '/' + name_of_group(n), to, world.entropy(), ec,
-                          files);
-        check(ec, "restoring " + name + ", whose name must have the backup's number of shards");
+        auto const storage = connect(backup_name(n, options.shards));
+        auto const& shard = done.share[n] = restore_directory(
+            *storage, found.path + '/' + name_of_group(n), to, world.entropy(), ec, files);
+        check(ec, restoring_text(n, options.shards));
+        // A leader without a backup notes no times, so the wanted one may lie among its commands.
+        if (shard.next_is_undated && done.complete_unix_ms != 0) {
+            if (!to.accepts_lag)
+                refuse_lag({n}, "does not know which of its commands came before the wanted time");
+            insert_node(done.lagging, n);
+        }
+        if (progress)
+            progress(n, shard);
     }
     files.rename(restoring, found.path + '/' + node_directory::restored_mark, rename_mode::replace,
                  ec);
     if (!ec)
         files.sync_directory(found.path, ec);
     check(ec, "restoring into " + options.directory);
+    return done;
 }
 
 } // namespace perdure::detail

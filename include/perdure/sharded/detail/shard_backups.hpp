@@ -5,14 +5,11 @@
 #define PERDURE_SHARDED_DETAIL_SHARD_BACKUPS_HPP
 
 #include <perdure/backup/backup_options.hpp>
-#include <perdure/backup/detail/backup_engine.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/backup/restore_options.hpp>
-#include <perdure/error.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
-#include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/owned_engine.hpp>
 
 #include <cstdint>
 #include <functional>
@@ -23,7 +20,7 @@
 
 namespace perdure::detail {
 
-/// Connects to the storage of the shard with this backup_name.
+/// Connects to one storage of a cluster's backup, such as that with a shard's backup_name.
 using shard_connector = std::function<std::unique_ptr<backup_storage>(std::string const&)>;
 
 template <class Connect>
@@ -34,10 +31,13 @@ shard_connector connector_of(Connect connect)
     };
 }
 
+/// Gets each shard that a node has restored.
+using restore_progress = std::function<void(std::uint32_t, restored_backup const&)>;
+
 /// The work of restore_shards().
 template <class World>
-void restore_node(World const&, sharded_options const&, shard_connector const&,
-                  restore_point const&);
+restored_shards restore_node(World const&, sharded_options const&, shard_connector const&,
+                             restore_point const&, restore_progress const&);
 
 /// It has the number of shards, so that a restore with another number finds nothing.
 inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
@@ -45,29 +45,16 @@ inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
     return name_of_group(shard) + "-of-" + std::to_string(shards) + '/';
 }
 
-/// Gives each copy of a node the backup of a group's member.
-struct shard_backups final : copy_observer {
-    explicit shard_backups(any_world w) : world(std::move(w)) {}
-
-    void on_copy(std::uint32_t shard, std::uint32_t shards,
-                 std::shared_ptr<state_engine> const& state) override
-    {
-        all.erase(shard);
-        if (!state)
-            return;
-        storage_factory storage = [connect = connect, name = backup_name(shard, shards)] {
-            return connect(name);
-        };
-        auto own = options;
-        auto const& made = all[shard] = make_backup_engine(world, state, storage, own);
-        made->open(make_waiting<>([](error_code) {}, made->executor())); // The copy lists errors.
-    }
-
-    any_world world;
-    shard_connector connect;
-    backup_options options;
-    std::map<std::uint32_t, owned_engine<backup_engine>> all;
+/// The engine of basic_sharded_backup.
+class shard_backups : public copy_observer {
+public:
+    virtual ~shard_backups() = default;
+    virtual std::map<std::uint32_t, backup_status> status() const = 0;
 };
+
+/// Takes the options. @throws std::invalid_argument naming field, value and rule.
+template <class World>
+std::shared_ptr<shard_backups> make_shard_backups(World const&, shard_connector, backup_options&);
 
 } // namespace perdure::detail
 

@@ -41,6 +41,8 @@ struct node_facts {
     /// The length of its list of nodes, if that is so short that it could found a second cluster.
     std::uint8_t founders = 0;
     std::uint64_t problems = 0; ///< One bit for each problem_kind of its copies.
+    bool has_backup = false;
+    std::uint32_t backup_age_s = 0; ///< Of the shards that it leads; see backup_coverage.
 
     friend bool operator==(node_facts const&, node_facts const&) = default;
 };

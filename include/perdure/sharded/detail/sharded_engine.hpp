@@ -22,15 +22,24 @@
 
 #include <boost/asio/any_io_executor.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
+
+/// The progress of one node's backup.
+struct node_backup_status {
+    std::chrono::nanoseconds age{};          ///< The highest backup_status::age of its shards.
+    std::chrono::nanoseconds every{};        ///< See backup_options.
+    std::optional<health_problem> problem{}; ///< One that concerns no single shard.
+};
 
 /// Follows the copies of one node, as a backup does.
 class copy_observer {
@@ -38,6 +47,8 @@ public:
     /// Gets each copy of a founded shard once it is open, and a null state when it has closed.
     virtual void on_copy(std::uint32_t shard, std::uint32_t shards,
                          std::shared_ptr<state_engine> const&) = 0;
+    /// The node calls it at least once a second, as soon as it has a map.
+    virtual node_backup_status step(member_id self, std::uint64_t cluster) = 0;
 
 protected:
     ~copy_observer() = default;

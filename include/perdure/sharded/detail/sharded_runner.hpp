@@ -14,6 +14,7 @@
 #include <perdure/replicated/any_coordination.hpp>
 #include <perdure/replicated/detail/group/log/memory_share.hpp>
 #include <perdure/replicated/memory_budget.hpp>
+#include <perdure/sharded/detail/backup_coverage.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/copy_rules.hpp>
 #include <perdure/sharded/detail/map_keeper.hpp>
@@ -156,6 +157,7 @@ public:
     {
         auto s = link_.map() ? status_of(*link_.map(), link_.is_current()) : sharded_status();
         s.self = options_.self;
+        coverage_.add_age(s);
         if (life_.is(phase::open))
             check_health();
         if (life_.is(phase::open))
@@ -164,6 +166,7 @@ public:
     }
     void observe(std::weak_ptr<copy_observer> observer) override
     {
+        backup_ = observer;
         copies_->observe(std::move(observer));
         wake();
     }
@@ -286,6 +289,7 @@ private:
                  (founds && has_node(first_.keepers.wanted, options_.self))))
                 copies_->open_map_group(first_);
             copies_->step(map.get(), link_.is_current());
+            follow_backup(map.get());
             store_map();
             follow_volume();
         }
@@ -310,12 +314,27 @@ private:
         });
     }
 
+    void follow_backup(shard_map const* map)
+    {
+        if (!map)
+            return;
+        std::optional<node_backup_status> own;
+        if (auto const backup = backup_.lock())
+            own = backup->step(options_.self, map->identity);
+        std::vector<std::uint32_t> led;
+        for (auto const& [n, c] : copies_->all())
+            if (n != map_group && c.serves && c.status.leader == options_.self)
+                led.push_back(n);
+        coverage_.update(*map, options_.self, std::move(own), std::move(led), world_.now());
+    }
+
     node_report report() const
     {
         node_report r{.founding = may_found() ? founding_ : 0,
                       .is_closing = life_.close_requested(),
                       .facts = own_facts(),
                       .copies = copies_->reports()};
+        coverage_.add_facts(r.facts);
         for (auto const& p : copy_problems())
             r.facts.problems |= bit_of(p.kind);
         r.facts.problems &= ~bit_of(problem_kind::process_paused);
@@ -459,6 +478,7 @@ private:
                     all.back().text += ", in " + name_of_group(n);
                 }
         }
+        coverage_.add_problem(all);
         return all;
     }
 
@@ -531,6 +551,8 @@ private:
     std::shared_ptr<map_keeper<World>> keeper_;
     std::shared_ptr<node_copies<World>> copies_;
     std::shared_ptr<coordination_service> users_store_;
+    std::weak_ptr<copy_observer> backup_;
+    backup_coverage coverage_;
     problem_list problems_;
 
     life_cycle life_;
