@@ -83,7 +83,8 @@ perdure_part(snapshot_zstd OPTIONAL PARTS snapshot EXTERNAL perdure::zstd_librar
 perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobuf_library
   HEADERS snapshot/protobuf.hpp snapshot/detail/archive/protobuf_fields.hpp snapshot/detail/archive/protobuf_pieces.hpp)
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
-  HEADERS snapshot/s3.hpp snapshot/detail/objects/s3_protocol.hpp snapshot/detail/objects/tls_connection.hpp)
+  HEADERS snapshot/s3.hpp snapshot/detail/objects/s3_protocol.hpp snapshot/detail/objects/tls_connection.hpp
+    snapshot/detail/objects/tls_trust.hpp)
 perdure_part(durable PARTS wal snapshot)
 perdure_part(durable_sqlite OPTIONAL PARTS durable EXTERNAL perdure::sqlite_library
   HEADERS durable/sqlite.hpp durable/sqlite_options.hpp durable/detail/sqlite)

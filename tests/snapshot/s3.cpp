@@ -14,6 +14,7 @@
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <cstdio>
 #include <fstream>
@@ -621,8 +622,10 @@ TEST_CASE("S3: over TLS, only with a server whose certificate is right",
         SSL_CTX_use_certificate(context->native_handle(), c.get());
         SSL_CTX_use_PrivateKey(context->native_handle(), key.get());
     }
+    std::atomic<int> handshakes = 0;
     test::http_object_server server(
-        test::s3_front(), [context](test::http_object_server& s, asio::ip::tcp::socket& socket) {
+        test::s3_front(), [&](test::http_object_server& s, asio::ip::tcp::socket& socket) {
+            ++handshakes;
             asio::ssl::stream<asio::ip::tcp::socket&> stream(socket, *context);
             error_code ec;
             stream.handshake(asio::ssl::stream_base::server, ec);
@@ -650,6 +653,29 @@ TEST_CASE("S3: over TLS, only with a server whose certificate is right",
     CHECK(store_and_read("localhost", "").find("certificate verify failed") == 0);
     CHECK(store_and_read("127.0.0.1", certificate_file).find("certificate verify failed") == 0);
     CHECK(store_and_read("127.0.0.1", "", false) == "done");
+
+    // Clients share a connection only if they trust alike.
+    auto o = options_for(server);
+    o.endpoint = "https://localhost:" + server.port();
+    o.verify_certificate = false;
+    s3_client careless(o);
+    o.verify_certificate = true;
+    o.authorities = certificate_file;
+    s3_client trusting(o);
+    error_code ec;
+    for (auto* const client : {&careless, &trusting}) {
+        client->remove("k", ec);
+        CHECK(!ec);
+    }
+    int const before = handshakes;
+    CHECK(store_and_read("localhost", certificate_file) == "done");
+    CHECK(handshakes == before);
+    CHECK(store_and_read("localhost", "").find("certificate verify failed") == 0);
+    // A new client reads the file anew, and only its requests parse it.
+    std::ofstream(certificate_file) << "-----BEGIN CERTIFICATE-----\n";
+    o.call_timeout = std::chrono::seconds(1);
+    s3_client(o).remove("k", ec);
+    CHECK(ec == boost::system::errc::permission_denied);
 }
 
 TEST_CASE("s3: no message quotes the password of an endpoint", "[snapshot]")

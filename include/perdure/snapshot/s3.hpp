@@ -4,32 +4,31 @@
 #ifndef PERDURE_SNAPSHOT_S3_HPP
 #define PERDURE_SNAPSHOT_S3_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 // Needs OpenSSL 1.1.1 or newer: link perdure::snapshot_s3.
 
 #include <perdure/detail/redacted.hpp>
 #include <perdure/snapshot/detail/objects/credential_process.hpp>
 #include <perdure/snapshot/detail/objects/http_object_client.hpp>
 #include <perdure/snapshot/detail/objects/s3_protocol.hpp>
+#include <perdure/snapshot/detail/objects/shared_by_key.hpp>
+#include <perdure/snapshot/detail/objects/tls_trust.hpp>
 #include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/store.hpp>
 
-#include <boost/asio/ssl/error.hpp>
+#include <boost/system/errc.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <fstream>
 #include <functional>
 #include <memory>
-#include <openssl/err.h>
 #include <openssl/rand.h>
-#include <openssl/ssl.h>
 #include <span>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -121,6 +120,9 @@ inline s3_options s3_options_from_environment()
  *  nothing. Conditions are `If-None-Match: *` and `If-Match` with a tag, which all servers
  *  understand. A server that does not answer is asked again, five times a call; if an answer is
  *  lost, the client checks the request's outcome before it reports one.
+ *
+ *  A client is cheap. Living clients with equal options share their TLS context, their idle
+ *  connections, and the keys of a `credential_process`. The first request makes each of these.
  *
  *  Attempts, keys and errors otherwise as its base class; errors of TLS are OpenSSL's.
  *
@@ -334,8 +336,9 @@ private:
     {
         using std::chrono::floor, std::chrono::seconds, std::chrono::system_clock;
         if (!o.keys && o.access_key.empty() && !o.credential_process.empty())
-            o.keys = [process = std::make_shared<detail::credential_process>(o.credential_process,
-                                                                             seconds(30))] {
+            o.keys = [process = detail::shared_by_key<detail::credential_process>(
+                          o.endpoint + '\n' + o.bucket + '\n' + o.credential_process,
+                          o.credential_process, seconds(30))] {
                 auto const k = process->at(floor<seconds>(system_clock::now()));
                 return s3_keys{k.access_key, k.secret_key, k.session_token};
             };
@@ -397,23 +400,20 @@ private:
         return {};
     }
 
-    static std::shared_ptr<SSL_CTX> tls_of(s3_options const& o)
+    // The file is read now, because it may be gone or out of reach at the first request.
+    static std::shared_ptr<detail::tls_trust> tls_of(s3_options const& o)
     {
-        std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-        SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
-        SSL_CTX_set_verify(context.get(), o.verify_certificate ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,
-                           nullptr);
-        // By default, OpenSSL trusts an authority only if it has signed itself.
-        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
-        auto const read =
-            o.authorities.empty()
-                ? SSL_CTX_set_default_verify_paths(context.get())
-                : SSL_CTX_load_verify_locations(context.get(), o.authorities.c_str(), nullptr);
-        if (read != 1)
-            throw boost::system::system_error(static_cast<int>(ERR_get_error()),
-                                              asio::error::get_ssl_category(),
-                                              "s3_options.authorities is '" + o.authorities + "'");
-        return context;
+        std::ostringstream content;
+        if (!o.authorities.empty())
+            content << std::ifstream(o.authorities, std::ios::binary).rdbuf();
+        auto const pem = std::move(content).str();
+        if (!o.authorities.empty() && !pem.contains("CERTIFICATE-----"))
+            throw boost::system::system_error(
+                make_error_code(boost::system::errc::invalid_argument),
+                "s3_options.authorities is '" + o.authorities +
+                    "': it cannot be read, or has no certificate in PEM");
+        return detail::shared_by_key<detail::tls_trust>((o.verify_certificate ? '+' : '-') + pem,
+                                                        pem, o.verify_certificate);
     }
 
     static detail::http_object_options http_options_of(s3_options const& o,
@@ -441,6 +441,10 @@ private:
         result.timeout = o.timeout;
         result.call_timeout = o.call_timeout;
         result.on_failure = o.on_failure;
+        // A connection was verified with one context, so only the clients of that one may use it.
+        result.pool = detail::shared_by_key<detail::connection_pool>(
+            result.host + ' ' + result.port + ' ' +
+            std::to_string(reinterpret_cast<std::uintptr_t>(p.tls.get())));
         return result;
     }
 
@@ -450,7 +454,5 @@ private:
 };
 
 } // namespace perdure
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

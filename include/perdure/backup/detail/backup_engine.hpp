@@ -50,11 +50,11 @@ make_backup_engine(World const&, std::shared_ptr<state_engine> const&,
 /// Connects to a group's storage anew.
 using storage_factory = std::function<std::unique_ptr<backup_storage>()>;
 
-/// The same for a state in a group.
+/// The same for a state in a group. @param jobs  runs the blocking work, which other backups may share
 template <class World>
-std::shared_ptr<backup_engine> make_backup_engine(World const&,
-                                                  std::shared_ptr<state_engine> const&,
-                                                  storage_factory&, backup_options&);
+std::shared_ptr<backup_engine>
+make_backup_engine(World const&, std::shared_ptr<state_engine> const&, storage_factory&,
+                   backup_options&, World const* jobs = nullptr);
 
 } // namespace perdure::detail
 

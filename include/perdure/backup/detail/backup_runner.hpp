@@ -64,9 +64,9 @@ public:
     /// A durable state has one `storage`, and a member calls `connect` for each term.
     backup_runner(World world, std::shared_ptr<state_engine> const& state,
                   std::shared_ptr<backup_storage> storage, storage_factory connect,
-                  backup_options options)
+                  backup_options options, World const* jobs = nullptr)
         : base(std::move(world)),
-          apart_(world_.apart()),
+          apart_(jobs ? *jobs : world_.apart()),
           state_(state->host().first_state()),
           disk_(connect ? nullptr : std::make_unique<disk_feed<World>>(*state_)),
           storage_(std::move(storage)),
@@ -861,12 +861,12 @@ make_backup_engine(World const& world, std::shared_ptr<state_engine> const& stat
 }
 
 template <class World>
-std::shared_ptr<backup_engine> make_backup_engine(World const& world,
-                                                  std::shared_ptr<state_engine> const& state,
-                                                  storage_factory& connect, backup_options& options)
+std::shared_ptr<backup_engine>
+make_backup_engine(World const& world, std::shared_ptr<state_engine> const& state,
+                   storage_factory& connect, backup_options& options, World const* jobs)
 {
     return std::make_shared<backup_runner<World>>(world, state, nullptr, std::move(connect),
-                                                  checked(std::move(options)));
+                                                  checked(std::move(options)), jobs);
 }
 
 } // namespace perdure::detail

@@ -77,7 +77,8 @@ public:
             return connect(name);
         };
         auto own = options_;
-        auto const& made = all_[shard] = make_backup_engine(world_, state, storage, own);
+        auto const& made = all_[shard] =
+            make_backup_engine(world_, state, storage, own, &lane_of(shard));
         made->open(make_waiting<>([](error_code) {}, made->executor())); // The copy lists errors.
     }
 
@@ -104,6 +105,17 @@ public:
 
 private:
     static constexpr std::chrono::seconds busy_interval{10}, idle_interval{60};
+
+    /// A lane runs one job at a time, so it needs one thread and one connection. A cluster with many
+    /// shards gets more lanes, so that each shard still has its turn in about a second.
+    World const& lane_of(std::uint32_t shard)
+    {
+        constexpr std::uint32_t lanes_min = 8, shards_in_lane = 16;
+        auto const lane = shard % (std::max)(lanes_min, shards_ / shards_in_lane);
+        if (!lanes_.contains(lane))
+            lanes_.emplace(lane, world_.apart());
+        return lanes_.at(lane);
+    }
 
     watermarks present() const
     {
@@ -193,6 +205,7 @@ private:
     shard_connector connect_;
     backup_options options_;
     std::uint32_t shards_ = 0;
+    std::map<std::uint32_t, World> lanes_;
     std::map<std::uint32_t, owned_engine<backup_engine>> all_;
 
     World apart_ = world_.apart();

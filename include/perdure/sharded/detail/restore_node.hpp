@@ -94,6 +94,8 @@ restored_shards restore_node(World const& world, sharded_options const& options,
             node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
     check(ec, "restoring into " + options.directory);
 
+    // While one client lives, the next ones reuse its connection and its credentials.
+    auto const first_client = connect(watermark_store::index_name);
     auto done = judge_backup(connect, options.shards, to);
     auto const first = first_map(options);
     for (std::uint32_t n = 0; n != options.shards; ++n) {

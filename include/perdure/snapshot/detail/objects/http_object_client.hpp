@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_OBJECTS_HTTP_OBJECT_CLIENT_HPP
 
 #include <perdure/detail/redacted.hpp>
+#include <perdure/snapshot/detail/objects/connection_pool.hpp>
 #include <perdure/snapshot/detail/objects/http_status.hpp>
 #include <perdure/snapshot/detail/objects/http_text.hpp>
 #include <perdure/snapshot/object_backend.hpp>
@@ -44,11 +45,13 @@ struct http_object_options {
      *  server said. Called by the thread that waits for the exchange; it must not throw.
      */
     std::function<void(std::string_view)> on_failure{};
+    /// Shared with other clients of this server. Null: the client keeps its own connection.
+    std::shared_ptr<connection_pool> pool{};
 };
 
 /** Objects over HTTP/1.1: GET with Range, PUT with If-None-Match and If-Match, DELETE; models `object_client`.
  *
- *  Blocking, one connection that is kept and opened again where it broke. `Protocol`, such as s3_protocol, makes the
+ *  Blocking, over a connection that is kept and opened again where it broke. `Protocol`, such as s3_protocol, makes the
  *  connection and completes each request. docs/formats/object_store.md shows the exchange.
  *
  *  A server that is busy, or that ends the connection without an answer, is asked again: at most five requests a call.
@@ -198,7 +201,7 @@ protected:
     /// Waits between two requests.
     void pause_for(clock::duration time) const { connection_.pause(time); }
 
-    /// A client for another thread, with its own connection. The two never call the program concurrently.
+    /// A client for another thread. The two never call the program concurrently.
     basic_http_object_client sibling()
     {
         if (!callbacks_)
@@ -212,6 +215,59 @@ protected:
     /// Asks until there is an answer that is not "try again". An error for each status that is not expected.
     answered exchange(request const& asked, std::initializer_list<unsigned> expected,
                       error_code& ec)
+    {
+        borrow();
+        auto result = repeat(asked, expected, ec);
+        give_back();
+        return result;
+    }
+
+    /// Says what went wrong with a request.
+    void tell(request const& asked, std::string const& what) const
+    {
+        if (!options_.on_failure)
+            return;
+        auto const path = target(asked); // Without its query, which may hold a secret.
+        auto const lock = lock_callbacks();
+        options_.on_failure(std::string(to_string(asked.method)) + ' ' +
+                            std::string(protocol_.scheme) + "://" + authority() +
+                            path.substr(0, path.find('?')) + ": " + what);
+    }
+
+private:
+    // See object_storage::obey().
+    friend detail::call_cancellation& cancellation_of(basic_http_object_client& c)
+    {
+        return c.connection_.cancellation;
+    }
+
+    void borrow()
+    {
+        if (!options_.pool || std::exchange(has_borrowed_, true))
+            return;
+        if (auto idle = options_.pool->take()) {
+            swap_connection(idle->connection);
+            last_answer_ = idle->last_answer;
+        }
+    }
+    // Unless read_on() still expects bytes from the connection.
+    void give_back()
+    {
+        if (!has_borrowed_ || (connection_.is_open() && !connection_->is_done()))
+            return;
+        has_borrowed_ = false;
+        connection_pool::entry idle{protocol_.make_connection(), last_answer_};
+        swap_connection(idle.connection);
+        options_.pool->put(std::move(idle));
+    }
+    // The cancellation stays with this client.
+    void swap_connection(blocking_http& other)
+    {
+        std::swap(connection_, other);
+        std::swap(connection_.cancellation, other.cancellation);
+    }
+
+    answered repeat(request const& asked, std::initializer_list<unsigned> expected, error_code& ec)
     {
         answered result;
         reading_.clear();
@@ -270,25 +326,6 @@ protected:
                 result.unsure = ec;
             connection_.pause(pause);
         }
-    }
-
-    /// Says what went wrong with a request.
-    void tell(request const& asked, std::string const& what) const
-    {
-        if (!options_.on_failure)
-            return;
-        auto const path = target(asked); // Without its query, which may hold a secret.
-        auto const lock = lock_callbacks();
-        options_.on_failure(std::string(to_string(asked.method)) + ' ' +
-                            std::string(protocol_.scheme) + "://" + authority() +
-                            path.substr(0, path.find('?')) + ": " + what);
-    }
-
-private:
-    // See object_storage::obey().
-    friend detail::call_cancellation& cancellation_of(basic_http_object_client& c)
-    {
-        return c.connection_.cancellation;
     }
 
     bool is_cancelled(error_code& ec) const
@@ -368,6 +405,7 @@ private:
         error_code ec;
         connection_.wait(patience_, connection_->read_into(out, placed_, ec));
         last_answer_ = clock::now();
+        give_back();
         return placed_;
     }
     static std::string range_of(std::uint64_t offset, std::size_t size)
@@ -490,6 +528,7 @@ private:
     http_object_options options_;
     Protocol protocol_;
     detail::blocking_http connection_;
+    bool has_borrowed_ = false; // connection_ belongs to the pool.
     std::shared_ptr<std::mutex> callbacks_; // Null without a sibling.
     detail::http_patience patience_{}; // Of the call under way.
     clock::time_point last_answer_{};

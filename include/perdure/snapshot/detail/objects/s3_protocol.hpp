@@ -7,6 +7,7 @@
 #include <perdure/snapshot/detail/objects/http_status.hpp>
 #include <perdure/snapshot/detail/objects/http_text.hpp>
 #include <perdure/snapshot/detail/objects/tls_connection.hpp>
+#include <perdure/snapshot/detail/objects/tls_trust.hpp>
 #include <perdure/world/detail/http_blocking.hpp>
 
 #include <algorithm>
@@ -115,7 +116,7 @@ inline std::string text_in(http_answer const& answer, std::string const& name)
 struct s3_protocol {
     std::string_view scheme = "https";
     std::string_view port = "443";
-    std::shared_ptr<SSL_CTX> tls{}; // null: plain HTTP
+    std::shared_ptr<tls_trust> tls{}; // null: plain HTTP
     std::string region{};
     std::string access_key{};
     std::string secret_key{};
@@ -130,9 +131,9 @@ struct s3_protocol {
     {
         if (!tls)
             return blocking_http();
-        return blocking_http([context = tls](any_stream below, std::string const& host) {
+        return blocking_http([trust = tls](any_stream below, std::string const& host) {
             return any_stream(std::make_unique<stream_adapter<tls_connection>>(
-                tls_connection(std::move(below), context.get(), host)));
+                tls_connection(std::move(below), trust->context(), host)));
         });
     }
     static std::string escaped(std::string const& path, std::string const& key)
@@ -140,7 +141,12 @@ struct s3_protocol {
         return signed_escape(escaped_path(path + key), "/%");
     }
 
-    std::string prepare() { return renew ? renew(*this) : std::string(); }
+    std::string prepare()
+    {
+        if (tls && tls->context() == nullptr)
+            return "not sent, because OpenSSL cannot read the authorities";
+        return renew ? renew(*this) : std::string();
+    }
 
     // An error's code is more precise than its status, which may even be 200 if the answer had
     // already begun.
