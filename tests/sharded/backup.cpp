@@ -242,6 +242,49 @@ TEST_CASE("sharded backup: idle shards do not lag, wherever they move, and cost 
     CHECK_THAT(restored_fleet(b, {.unix_ms = b.now()}).refusal, Catch::Contains("has not reached"));
 }
 
+TEST_CASE("sharded backup: each node restores its share, and refuses another one")
+{
+    backed_fleet b;
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    restored_fleet r(b, {}, 2);
+    CHECK(r.done[1].share.size() == 3);
+    CHECK(r.done[2].share.size() == 3);
+    CHECK(r.sum() == 6);
+
+    fleet f(backed_shards, 3);
+    f.list(3);
+    auto const start = [&](member_id id, std::size_t nodes) {
+        f.before_construction = [&](world const& w, perdure::sharded_options o) {
+            o.nodes.resize(nodes);
+            perdure::restore_shards<world>(w, o, b.storage());
+            return nullptr;
+        };
+        f.start(id);
+        auto const opened = f.opening(id);
+        f.before_construction = nullptr;
+        return opened;
+    };
+    SECTION("a share of other nodes")
+    {
+        CHECK(start(1, 1) == errc::wrong_member);
+        CHECK(start(2, 2) == errc::wrong_member);
+    }
+    SECTION("a founder that loses its copy founds no empty shard")
+    {
+        REQUIRE(!start(1, 3));
+        REQUIRE(!start(2, 3));
+        f.machines.kill("node2");
+        auto& disk = f.machines.disk("node2");
+        error_code ec;
+        perdure::simulation::disk_files(disk).rename("data/shard-1", "lost",
+                                                     perdure::rename_mode::replace, ec);
+        REQUIRE(!ec);
+        f.machines.restart("node2");
+        CHECK(f.opening(2) == errc::wrong_member);
+    }
+}
+
 TEST_CASE("sharded backup: a long interval is no lag")
 {
     backed_fleet b({}, 10min);

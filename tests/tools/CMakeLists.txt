@@ -8,6 +8,15 @@ target_include_directories(perdure_inspect_check PRIVATE ${PROJECT_SOURCE_DIR}/t
 add_test(NAME tools/inspect COMMAND perdure_inspect_check $<TARGET_FILE:perdure-inspect> ${PROJECT_SOURCE_DIR}/tests/data)
 set_tests_properties(tools/inspect PROPERTIES LABELS tools TIMEOUT 300)
 
+if(TARGET perdure_test_main AND UNIX)
+  perdure_program(perdure_cluster_check SOURCES cluster_backup.cpp PARTS sharded snapshot_s3 LINK perdure_test_main)
+  target_compile_definitions(perdure_cluster_check PRIVATE
+    PERDURE_CTL="$<TARGET_FILE:perdure-ctl>" PERDURE_INSPECT="$<TARGET_FILE:perdure-inspect>")
+  add_dependencies(perdure_cluster_check perdure-ctl perdure-inspect)
+  add_test(NAME tools/cluster_backup COMMAND perdure_cluster_check)
+  set_tests_properties(tools/cluster_backup PROPERTIES LABELS tools TIMEOUT 600)
+endif()
+
 perdure_program(perdure_watch_check SOURCES watch.cpp PARTS detector)
 add_test(NAME tools/watch COMMAND perdure_watch_check $<TARGET_FILE:perdure-watch>)
 set_tests_properties(tools/watch PROPERTIES LABELS tools TIMEOUT 120)

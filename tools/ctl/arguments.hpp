@@ -21,6 +21,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 // The command line of perdure-ctl, and its exit codes.
@@ -45,15 +46,19 @@ Operates a running group or sharded state over its members' port. Their program 
   skipped                         the commands that the group has skipped unasked, with their records in hex
   confirm POSITION                forgets those up to this position, which ends their problem
   backup OUT                      copies all states to a new directory, or to s3://BUCKET/PREFIX; needs remote_backup too
-  restore BACKUP DIRECTORY        makes the directory of a new group's first member, or of a durable state; it asks no member
+  restore BACKUP DIRECTORY        makes the directory of a durable state, or of a new group's first member; it asks no member
     --time WHEN                   stops a continuous backup there, such as 2026-12-22T15:04:05Z
     --position N                  stops it after this entry
     --history N                   takes this history, not the newest
     --type NAME                   refuses the backup of another type of state
     --log-keys ID=FILE,...        the keys of an encrypted continuous backup, the newest first
     --continue-backup             lets the restored state take the continuous backup over; not for a drill or verify
+    --node ID --nodes LIST        for a cluster's prefix: makes this node's directory. LIST has the new cluster's first nodes,
+                                  each as ID[:ZONE[:WEIGHT]], between commas. --copies N (3) must also match the program
+    --accept-lag                  takes a cluster's shards although they have not reached --time, or lag the others
+    --shards N                    for a cluster's backup from perdure 0.8 that has another number than 64
   verify BACKUP                   restores into TMPDIR until it has read all records, and keeps nothing; options as for restore
-  times BACKUP                    the histories, positions and times that can be restored; takes --log-keys
+  times BACKUP                    the histories, positions and times that can be restored; takes --log-keys and --shards
 
   --at ADDRESSES                  some members, as host:port; they name the others
   --group NAME                    the group, if several share the port, such as shard-7
@@ -95,10 +100,12 @@ struct arguments {
     std::string backup, directory, time, log_keys, type;
     std::optional<std::uint64_t> position;
     std::uint32_t history = 0;
+    std::string nodes;                    ///< Of a restored cluster; `id` is one of them.
+    std::uint32_t shards = 0, copies = 0; ///< 0: not given.
     std::string group, secret, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
-    bool continues_backup = false, admits_missing_role = false;
+    bool continues_backup = false, accepts_lag = false, admits_missing_role = false;
 
     bool reads_backup() const
     {
@@ -127,8 +134,8 @@ inline constexpr command_form commands[] = {
     {"skipped", "no argument", 0, 0, " --json "},
     {"confirm", "POSITION", 1, 1, " --json "},
     {"backup", "OUT", 1, 1, " --json "},
-    {"restore", "BACKUP DIRECTORY", 2, 2, " --json --continue-backup "},
-    {"verify", "BACKUP", 1, 1, " --json "},
+    {"restore", "BACKUP DIRECTORY", 2, 2, " --json --continue-backup --accept-lag "},
+    {"verify", "BACKUP", 1, 1, " --json --accept-lag "},
     {"times", "BACKUP", 1, 1, " --json "},
 };
 
@@ -166,10 +173,10 @@ inline ::tool::command_line command_line_of(std::vector<std::string> const& word
 try {
     return {words,
             {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup",
-             "--admit-missing-role"},
+             "--accept-lag", "--admit-missing-role"},
             {"--at", "--group", "--secret", "--certificate", "--key", "--authorities", "--timeout",
-             "--time", "--position", "--history", "--type", "--log-keys", "--cluster", "--zone",
-             "--weight"}};
+             "--time", "--position", "--history", "--type", "--log-keys", "--node", "--nodes",
+             "--copies", "--shards", "--cluster", "--zone", "--weight"}};
 } catch (::tool::wrong_usage const& e) {
     throw failure(exit_code::wrong_usage, e.what() + std::string("; see perdure-ctl --help"));
 }
@@ -226,6 +233,21 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
             "member update needs an ADDRESS, --observer or --voter");
 }
 
+/// Reads the options for a cluster's backup.
+inline void parse_cluster_backup(::tool::command_line const& given, arguments& a)
+{
+    for (std::string const name : {"--node", "--nodes", "--copies"})
+        require(!given.has(name) || a.command == "restore", "only restore has " + name);
+    require(!given.has("--shards") || a.reads_backup(),
+            "only restore, verify and times have --shards");
+    for (auto const& [name, to] :
+         {std::pair("--node", &a.id), {"--copies", &a.copies}, {"--shards", &a.shards}})
+        if (given.has(name))
+            *to = positive_number(name, given.value(name));
+    a.nodes = given.value("--nodes");
+    a.accepts_lag = given.has("--accept-lag");
+}
+
 /// @throws failure
 inline arguments parse(std::vector<std::string> const& words)
 {
@@ -247,6 +269,7 @@ inline arguments parse(std::vector<std::string> const& words)
         a.position = positive_number<std::uint64_t>("--position", text);
     if (auto const& text = given.value("--history"); !text.empty())
         a.history = positive_number("--history", text);
+    parse_cluster_backup(given, a);
     if (a.reads_backup())
         return a;
     std::istringstream list(value_or_variable("--at", "PERDURE_CTL_AT"));

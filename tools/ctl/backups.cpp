@@ -10,12 +10,17 @@
 #include <perdure/backup/detail/backup_names.hpp>
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/sharded/backup.hpp>
+#include <perdure/sharded/detail/backup_survey.hpp>
+#include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/world/posix_files.hpp>
 
+#include <boost/asio/io_context.hpp>
 #include <boost/system/errc.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <algorithm>
 #include <cerrno>
@@ -27,6 +32,8 @@
 #include <optional>
 #include <random>
 #include <span>
+#include <sstream>
+#include <stdexcept>
 #include <string_view>
 #include <system_error>
 #include <unistd.h>
@@ -75,9 +82,8 @@ std::string with_slash(std::string const& url)
 }
 
 /// The objects of a place, without taking its lock. There are none if it does not exist.
-object_list look_at(std::string const& place)
+object_list look_at(std::string const& place, error_code& ec)
 {
-    error_code ec;
     object_list objects;
     if (place.starts_with(s3_scheme)) {
         auto backend = s3_at(place, {.read_only = true});
@@ -88,8 +94,8 @@ object_list look_at(std::string const& place)
         perdure::directory_backend backend(perdure::posix_files<>(), place);
         objects = perdure::detail::list_unlocked(backend, ec);
     }
-    if (ec != errors::no_such_file_or_directory)
-        check(ec, place, check_place);
+    if (ec == errors::no_such_file_or_directory)
+        ec = {};
     return objects;
 }
 
@@ -238,6 +244,7 @@ perdure::restore_point point_of(arguments const& a)
     to.must_reach_last = a.position.has_value();
     to.history = a.history;
     to.continues_backup = a.continues_backup;
+    to.accepts_lag = a.accepts_lag;
     to.type = a.type;
     to.packing.encryption = inspect::read_log_keys(a.log_keys, require);
     return to;
@@ -290,6 +297,13 @@ public:
     backup_reader(Backend backend, arguments const& a, perdure::restore_point to)
         : backend_(std::move(backend)), arguments_(a), to_(std::move(to))
     {
+    }
+
+    /// For a shard, whose watermark says whether it has reached the wanted time.
+    std::string verify_shard()
+    {
+        checks_end_ = false;
+        return verify();
     }
 
     std::string run(bool is_group)
@@ -437,7 +451,8 @@ private:
             std::cerr << "entry " << done.first_late
                       << " is restored although its time is after --time, because a clock went "
                          "back; use --position to leave it out\n";
-        if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms &&
+        if (checks_end_ && to.unix_ms != perdure::restore_point().unix_ms &&
+            done.unix_ms < to.unix_ms &&
             inspect::ends_before(backend_, to.packing, done.history, done.records.last + 1))
             std::cerr << inspect::ends_before_time << '\n';
         return done;
@@ -446,7 +461,209 @@ private:
     Backend backend_;
     arguments const& arguments_;
     perdure::restore_point to_;
+    bool checks_end_ = true;
 };
+
+// -- a cluster's backup
+
+/// The options of the node that `restore` prepares, as far as they decide where shards go.
+perdure::sharded_options node_options(arguments const& a, std::uint32_t shards)
+{
+    require(a.id != 0 && !a.nodes.empty(),
+            a.backup + " has a cluster, so each first node restores its share; name it and all "
+                       "first nodes, as in --node 2 --nodes 1,2,3");
+    perdure::sharded_options o{.directory = a.directory, .self = a.id, .shards = shards};
+    if (a.copies != 0)
+        o.copies = a.copies;
+    std::istringstream list(a.nodes);
+    for (std::string entry; std::getline(list, entry, ',');) {
+        std::istringstream fields(entry);
+        std::string id, zone, weight;
+        std::getline(std::getline(std::getline(fields, id, ':'), zone, ':'), weight);
+        // Addresses do not affect the placement, but must differ.
+        o.nodes.push_back({positive_number("an id in --nodes", id), "node" + id + ":1", zone,
+                           weight.empty() ? 1 : weight_in("a weight in --nodes", weight)});
+    }
+    return o;
+}
+
+/// The same commands for the prefix of a sharded_backup. `Connect` is a shard_storage for it.
+template <class Connect>
+class cluster_reader {
+public:
+    cluster_reader(Connect connect, std::string place, arguments const& a,
+                   perdure::restore_point to)
+        : connect_(std::move(connect)), place_(std::move(place)), arguments_(a), to_(std::move(to))
+    {
+    }
+
+    /// Nothing if the prefix has no cluster.
+    std::optional<std::string> run()
+    {
+        auto const& a = arguments_;
+        shards_ = count_shards();
+        if (shards_ == 0)
+            return std::nullopt;
+        require(!a.position, "each shard has its own positions, so use --time for a cluster");
+        if (a.command == "restore")
+            return restore();
+        survey_.read_shards(shards_, to_);
+        return a.command == "verify" ? verify() : times();
+    }
+
+private:
+    std::string name_of(std::uint32_t shard) const
+    {
+        return perdure::detail::backup_name(shard, shards_);
+    }
+
+    /// 0 if there are none.
+    std::uint32_t count_shards() const
+    {
+        auto const& counts = survey_.counts();
+        require(arguments_.shards != 0 || counts.size() <= 1,
+                arguments_.backup + " has clusters with different numbers of shards, so name one "
+                                    "with --shards");
+        auto const count = arguments_.shards != 0 ? arguments_.shards
+                           : counts.empty()       ? perdure::sharded_options().shards
+                                                  : counts.front();
+        require(count <= perdure::detail::shards_max, "a cluster has at most 8192 shards");
+        auto const shards = static_cast<std::uint32_t>(count);
+        error_code unread; // The caller reports a prefix that cannot be read.
+        bool const exists =
+            std::ranges::count(counts, count) != 0 ||
+            !look_at(place_ + perdure::detail::backup_name(0, shards), unread).empty();
+        return exists ? shards : 0;
+    }
+
+    static std::string end_text(std::uint64_t complete_ms)
+    {
+        return complete_ms != 0 ? "All shards are complete up to " + inspect::time_text(complete_ms)
+                                : "It does not say how far its shards have come, so compare their "
+                                  "times; perdure 0.8 may have written it";
+    }
+
+    std::string lag_text() const
+    {
+        std::string text;
+        for (auto const n : survey_.lagging(to_.unix_ms))
+            if (auto const& s = survey_.shards()[n]; s.end.last != 0)
+                text += "\nshard " + std::to_string(n) +
+                        (s.has_lost_end ? " has lost its newest objects" : " lags") +
+                        ", and is complete up to " + inspect::time_text(s.reached_ms);
+        return text;
+    }
+
+    std::string times() const
+    {
+        for (auto const& f : survey_.faults())
+            check(f.cause, place_ + f.storage, check_place);
+        std::string text;
+        std::vector<std::uint32_t> empty;
+        std::uint64_t first_ms = 0;
+        for (std::uint32_t n = 0; n != shards_; ++n) {
+            auto const& s = survey_.shards()[n];
+            for (auto const& r : s.ranges)
+                text += "shard " + std::to_string(n) + ", " + text_of({r}) + '\n';
+            first_ms = (std::max)(first_ms, s.end.first_unix_ms);
+            if (s.end.last == 0)
+                empty.push_back(n);
+        }
+        if (!empty.empty())
+            throw failure(exit_code::no, text + arguments_.backup +
+                                             " has no complete state of shard " +
+                                             perdure::detail::list_text(empty));
+        return text + arguments_.backup + " has " + std::to_string(shards_) +
+               " shards, without a gap from " + inspect::time_text(first_ms) + " on. " +
+               end_text(survey_.complete_ms()) + lag_text();
+    }
+
+    /// It continues after a fault, so that one run names all shards that need attention.
+    std::string verify()
+    {
+        std::string faults;
+        auto code = exit_code::no;
+        for (std::uint32_t n = 0; n != shards_; ++n) {
+            auto own = arguments_;
+            own.backup = place_ + name_of(n);
+            try {
+                if (error_code ec; look_at(own.backup, ec).empty() && !ec)
+                    throw failure(exit_code::no, own.backup + " is missing");
+                std::cerr << backup_reader(connect_(name_of(n)), own, to_).verify_shard() << '\n';
+            } catch (failure const& f) {
+                code = faults.empty() ? f.code : code;
+                faults += '\n' + std::string(f.what());
+            }
+        }
+        for (auto const& f : survey_.faults())
+            faults += '\n' + place_ + f.storage + " cannot be read: " + f.cause.message();
+        if (!to_.accepts_lag)
+            faults += lag_text();
+        if (!faults.empty())
+            throw failure(code, arguments_.backup + " cannot restore the whole cluster:" + faults);
+        return arguments_.backup + " is sound, and has " + std::to_string(shards_) + " shards. " +
+               end_text((std::min)(survey_.complete_ms(), to_.unix_ms)) + lag_text();
+    }
+
+    std::string restore()
+    try {
+        boost::asio::io_context io;
+        auto const done = perdure::restore_shards(
+            io, node_options(arguments_, shards_), connect_, to_,
+            [](std::uint32_t n, perdure::restored_backup const& shard) {
+                for (auto const& name : shard.damaged)
+                    std::cerr << "shard " << n << ": " << name << " is damaged\n";
+                for (auto const& name : shard.unreadable)
+                    std::cerr << "shard " << n << ": " << name << " cannot be read\n";
+                std::cerr << "shard " << n << " is restored up to "
+                          << entry_text(shard.records.last, shard.unix_ms) << '\n';
+            });
+        return arguments_.directory + " has the share of node " + std::to_string(arguments_.id) +
+               ": " + std::to_string(done.share.size()) + " of " + std::to_string(shards_) +
+               " shards. " + end_text(done.complete_unix_ms) +
+               (done.lagging.empty()
+                    ? ""
+                    : ". Shard " + perdure::detail::list_text(done.lagging) + " may lack commands");
+    } catch (std::invalid_argument const& e) {
+        throw failure(exit_code::wrong_usage,
+                      e.what() + std::string("; check --node, --nodes and --copies"));
+    } catch (boost::system::system_error const& e) {
+        auto const ec = e.code();
+        bool const is_refusal = ec == errc::acknowledged_data_lost || ec == errc::no_snapshot ||
+                                ec == errc::wrong_key || ec == errc::wrong_type ||
+                                ec == errors::file_exists;
+        throw failure(is_refusal ? exit_code::no : exit_code::error, e.what());
+    }
+
+    Connect connect_;
+    std::string place_;
+    arguments const& arguments_;
+    perdure::restore_point to_;
+    perdure::detail::shard_connector erased_ = perdure::detail::connector_of(connect_);
+    /// While one client lives, the next ones reuse its connection and its credentials.
+    std::unique_ptr<perdure::detail::backup_storage> first_client_ = erased_("");
+    perdure::detail::backup_survey survey_{erased_};
+    std::uint32_t shards_ = 0;
+};
+
+/// Nothing if there is no cluster's backup.
+std::optional<std::string> read_cluster(arguments const& a, perdure::restore_point const& to)
+{
+    auto place = with_slash(a.backup);
+    auto const in_directory = [&place](std::string const& name) {
+        return perdure::directory_backend(perdure::posix_files<>(), place + name);
+    };
+    auto const in_s3 = [&place](std::string const& name) {
+        return s3_at(place + name, {.read_only = true});
+    };
+    if (!place.starts_with(s3_scheme))
+        return cluster_reader(in_directory, place, a, to).run();
+    auto text = cluster_reader(in_s3, place, a, to).run();
+    // A program's prefix need not end with a slash, but a bucket's name does.
+    if (!text && place != a.backup && a.backup.find('/', s3_scheme.size()) != a.backup.npos)
+        text = cluster_reader(in_s3, place = a.backup, a, to).run();
+    return text;
+}
 
 } // namespace
 
@@ -454,7 +671,9 @@ std::string store_backup(arguments const& a, backup_source& source)
 {
     bool const is_s3 = a.backup.starts_with(s3_scheme);
     auto const place = is_s3 ? with_slash(a.backup) : a.backup;
-    auto const found = look_at(place);
+    error_code ec;
+    auto const found = look_at(place, ec);
+    check(ec, place, check_place);
     require_free(place, found);
     if (is_s3) // An interrupted backup has left its lock.
         return backup_writer(s3_at(place, {.take_over = !found.empty()}), place).run(source);
@@ -467,16 +686,30 @@ std::string read_backup(arguments const& a)
     auto const to = point_of(a);
     bool const is_s3 = a.backup.starts_with(s3_scheme);
     auto place = is_s3 ? with_slash(a.backup) : a.backup;
-    auto objects = look_at(place);
-    if (objects.empty() && place != a.backup) // A program's prefix need not end with a slash.
-        objects = look_at(place = a.backup);
+    error_code ec;
+    auto objects = look_at(place, ec);
+    if (!ec && objects.empty() &&
+        place != a.backup) // A program's prefix need not end with a slash.
+        objects = look_at(place = a.backup, ec);
+    auto const histories = names::by_history(objects);
+    bool const has_owner =
+        !objects.empty() && names::any_starts_with(histories.rbegin()->second, "owner-");
+    // S3 denies a missing object to clients that may not list.
+    if (!has_owner && (!ec || ec == errors::permission_denied))
+        if (auto text = read_cluster(a, to))
+            return std::move(*text);
+    check(ec, place, check_place);
     if (names::is_unfinished(objects))
         throw failure(exit_code::no,
                       a.backup + " is a backup that has not finished; use another one");
-    auto const histories = names::by_history(objects);
-    if (objects.empty() || !names::any_starts_with(histories.rbegin()->second, "owner-"))
+    if (!has_owner)
         throw failure(exit_code::no,
-                      a.backup + " has no backup of a group or a durable state; check the name");
+                      a.backup +
+                          " has no backup of a group or a durable state, nor of a cluster; "
+                          "check the name. A cluster's backup from perdure 0.8 may need --shards");
+    require(a.id == 0 && a.nodes.empty() && a.copies == 0 && a.shards == 0 && !a.accepts_lag,
+            a.backup + " has no cluster, so it takes none of --node, --nodes, --copies, --shards "
+                       "and --accept-lag");
     bool const is_group = names::is_of_group(histories.rbegin()->second);
     if (is_s3)
         return backup_reader(s3_at(place, {.read_only = true}), a, to).run(is_group);

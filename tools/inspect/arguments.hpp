@@ -28,7 +28,7 @@ inline constexpr char usage[] = R"(perdure-inspect COMMAND DIRECTORY [OPTION...]
 DIRECTORY holds a log, a snapshot store, or both as durable<> keeps them ('log' and 'snapshots').
 
 looking, also while the log is in use:
-  verify DIR             reads every byte and judges it; nothing is changed
+  verify DIR             reads every byte and judges it; nothing is changed. DIR may also be the directory of a sharded node
   stat DIR               the files, what each holds and what it costs
   dump DIR               the records: --from N, --to N, --hex
   tail DIR               the last records: --last N (10), --hex, --follow, --seconds N to end by itself

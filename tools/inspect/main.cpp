@@ -30,8 +30,10 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <map>
 #include <optional>
 #include <random>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 #include <thread>
@@ -110,6 +112,10 @@ public:
                             " is a shared log, which its program repairs. Copy each member with "
                             "'backup DIR OUT --shared-log " +
                             *at_.log + "'"};
+        if (!at_.log && !at_.snapshots && c == "verify")
+            if (auto const node = find_node(args_.paths[0]);
+                !node.copies.empty() || node.is_restoring)
+                return verify_node(node);
         if (!at_.log && !at_.snapshots)
             fail(input_output, "there is neither a log nor a snapshot in ", args_.paths[0]);
         if (c == "verify")
@@ -429,6 +435,81 @@ private:
             result = worse(result, check_together(extent, log.log, all));
         result = worse(result, check_parts(log));
         return at_.log && !log.error ? worse(result, print_manifest(log.log)) : result;
+    }
+
+    int verify_part(std::string const& directory) const
+    try {
+        auto same = args_;
+        same.paths = {directory};
+        return inspector(std::move(same)).run();
+    } catch (failure const& f) {
+        return f.code;
+    }
+
+    // The shared log is read between the copies' bindings and their snapshots, so the parts of a
+    // running node fit together too.
+    int verify_node(node_places const& node)
+    {
+        if (node.is_restoring)
+            fail(input_output, args_.paths[0], " is an unfinished restore; make it again");
+        int result = clean;
+        std::map<std::string, places> bound;
+        std::set<std::uint64_t> wanted;
+        for (auto const& copy : node.copies)
+        {
+            error_code ec; // verify_part() reports it.
+            if (auto at = find_places(copy, ec); !ec && at.binding) {
+                wanted.insert(at.binding->stream);
+                bound[copy] = std::move(at);
+            }
+        }
+        copied_log log;
+        std::map<std::uint64_t, found_stream> streams;
+        if (node.shared_log) {
+            out_.item("part", {{"directory", *node.shared_log}});
+            result = verify_part(*node.shared_log);
+            for (int attempt = 0; attempt == 0 || (is_gone(log.error) && attempt != attempts_max);
+                 ++attempt)
+                streams = read_streams(*node.shared_log, wanted, mode(), log);
+            if (log.error)
+                result = worse(result, failed(*node.shared_log, log.error));
+        }
+        for (auto const& copy : node.copies) {
+            out_.item("part", {{"directory", copy}});
+            auto const at = bound.find(copy);
+            int const verdict = at == bound.end() ? verify_part(copy)
+                                                  : verify_bound(copy, at->second, log, streams);
+            if (verdict == clean || !exists(copy)) // It may have moved to another node.
+                continue;
+            say("the fault is in ", copy);
+            result = worse(result, verdict);
+        }
+        return result;
+    }
+
+    // A copy whose records are in the shared log.
+    int verify_bound(std::string const& copy, places const& at, copied_log const& log,
+                     std::map<std::uint64_t, found_stream>& streams)
+    {
+        error_code ec;
+        auto const all =
+            at.snapshots ? check_snapshots(*at.snapshots, ec) : std::vector<found_snapshot>();
+        int result = print_snapshots(copy + "/snapshots", all, ec);
+        if (!at.identity && exists(at.state->path(state_directory::manifest_name))) {
+            say("the manifest is damaged; the next opening writes a new one");
+            result = corruption;
+        }
+        if (log.error)
+            return result;
+        auto stream = streams.extract(at.binding->stream);
+        if (!stream || at.binding->log != log.source.log) {
+            say("the node's shared log lacks the records of ", copy);
+            return corruption;
+        }
+        auto const entries = entries_of(std::move(stream.mapped()));
+        if (!entries || result != clean)
+            return result;
+        return check_together(extent_of({}, entries), at.identity ? at.identity->log : log.source.log, all);
     }
 
     int stat()

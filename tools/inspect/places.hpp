@@ -21,6 +21,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace inspect {
 
@@ -86,6 +87,29 @@ inline bool is_unfinished(std::string const& directory)
         if (draft(fs, directory, layout).is_unfinished())
             return true;
     return false;
+}
+
+/// The parts of a sharded state's node: docs/formats/sharded.md.
+struct node_places {
+    std::vector<std::string> copies; ///< Empty if the directory is no node's.
+    std::optional<std::string> shared_log;
+    bool is_restoring = false;
+};
+
+inline node_places find_node(std::string const& directory)
+{
+    node_places node;
+    error_code ec; // find_places() reports it.
+    for (auto const& e : files().list(directory, ec)) {
+        bool const is_shard = e.name.starts_with("shard-") && e.name.size() > 6 &&
+                              e.name.find_first_not_of("0123456789", 6) == e.name.npos;
+        if (e.is_directory && (is_shard || e.name == "map-group"))
+            node.copies.push_back(directory + '/' + e.name);
+        else if (e.is_directory && e.name == "shared-log")
+            node.shared_log = directory + '/' + e.name;
+        node.is_restoring = node.is_restoring || e.name == "restoring";
+    }
+    return node;
 }
 
 inline places find_places(std::string const& directory, error_code& ec)

@@ -13,9 +13,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace inspect {
@@ -43,20 +46,23 @@ struct found_stream {
     perdure::detail::stream_records records;
 };
 
-inline found_stream read_stream(places const& from, perdure::recovery_mode mode, copied_log& c)
+/// Reads the wanted streams in one pass, by their numbers. Those that the log lacks are left out.
+inline std::map<std::uint64_t, found_stream> read_streams(std::string const& log,
+                                                          std::set<std::uint64_t> const& wanted,
+                                                          perdure::recovery_mode mode,
+                                                          copied_log& c)
 {
     using namespace perdure::detail;
-    auto source = from.open_log();
+    log_directory source(log);
     c.source = judge_log(source, mode);
     c.error = c.source.error;
     if (c.error)
         return {};
     files fs;
-    auto const note =
-        shared_tail_note::find(fs, *from.log, c.source.report, c.source.last + 1, c.error);
+    auto const note = shared_tail_note::find(fs, log, c.source.report, c.source.last + 1, c.error);
     stream_index index(0);
     index.begin_recovery(c.source.front, note.at);
-    found_stream found;
+    std::map<std::uint64_t, found_stream> found;
     auto const again = read_log(
         source, mode,
         [&](position at, std::span<std::byte const> record, std::uint64_t) {
@@ -64,19 +70,46 @@ inline found_stream read_stream(places const& from, perdure::recovery_mode mode,
             if (c.error)
                 return;
             index.recover(at, batch, record.size());
-            if (batch.stream == from.binding->stream)
-                found.records.add(batch);
+            if (wanted.contains(batch.stream))
+                found[batch.stream].records.add(batch);
         },
         [](perdure::position_range) {});
     index.end_recovery(c.source.last + 1);
-    auto const* const stream = index.find(from.binding->stream);
-    if (stream)
-        found.extent = *stream;
+    for (auto const number : wanted)
+        if (auto const* const stream = index.find(number))
+            found[number].extent = *stream;
+        else
+            found.erase(number);
     if (!c.error)
         c.error = again.error;
-    if (!c.error && !stream)
-        c.error = perdure::errc::acknowledged_data_lost;
     return found;
+}
+
+inline found_stream read_stream(places const& from, perdure::recovery_mode mode, copied_log& c)
+{
+    auto found = read_streams(*from.log, {from.binding->stream}, mode, c);
+    if (!c.error && found.empty())
+        c.error = perdure::errc::acknowledged_data_lost;
+    return found.empty() ? found_stream() : std::move(found.begin()->second);
+}
+
+/// As entries_of, for a stream.
+inline std::optional<log_extent> entries_of(found_stream stream)
+{
+    perdure::detail::replicated_log entries;
+    error_code foreign;
+    auto next = stream.extent.first;
+    while (!stream.records.empty())
+        stream.records.take_oldest([&](position at, std::span<std::byte const> record) {
+            if (at < next || foreign)
+                return;
+            if (std::exchange(next, at + 1) != at)
+                entries.replay_gap();
+            entries.replay(record, foreign, 0);
+        });
+    if (foreign || entries.disk() == 0)
+        return std::nullopt;
+    return log_extent{entries.base() + 1, entries.length() + 1};
 }
 
 /// A member that waits because of a damaged tail must also wait as a copy.

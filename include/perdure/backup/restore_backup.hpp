@@ -20,17 +20,18 @@ namespace perdure {
 
 namespace detail {
 
-/// The work of restore_backup(), for any back end.
+/// The work of restore_backup(), for any back end. @param founder  see restorer::run
 template <class Files>
 restored_backup restore_directory(backup_storage& storage, std::string const& directory,
-                                  restore_point to, std::uint64_t salt, error_code& ec, Files files)
+                                  restore_point to, std::uint64_t salt, error_code& ec, Files files,
+                                  std::uint32_t founder = 0)
 {
     backup_draft draft(files, directory);
     draft.check(ec);
     restored_backup done;
     for (int attempt = 1; !ec; ++attempt) {
         restorer restorer(storage, files, draft, to, attempt > 2 ? attempt : 0);
-        done = restorer.run(salt, ec);
+        done = restorer.run(salt, founder, ec);
         to.history = done.history;
         if (!ec || !restorer.was_overtaken() || attempt == 6)
             break;

@@ -13,6 +13,7 @@
 #include <perdure/backup/detail/backup_reading.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/backup/restore_options.hpp>
+#include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
@@ -58,8 +59,11 @@ public:
     bool was_overtaken() const noexcept { return was_overtaken_; }
 
     /// Call it once, with a draft that was checked.
-    restored_backup run(std::uint64_t salt, error_code& ec)
+    /// @param founder  the member that may open a group's directory; 0: the one with the lowest id
+    restored_backup run(std::uint64_t salt, std::uint32_t founder, error_code& ec)
     {
+        if (founder != 0)
+            byte_writer(end_record_).u32(founder);
         auto histories = backup_names::by_history(from_.list(ec));
         if (auto const current = backup_names::current_histories(histories);
             !ec && to_.history == 0 && current.size() > 1) {
@@ -653,7 +657,7 @@ private:
                 if (gap != 0)
                     failed = errc::truncated;
                 else if (is_group_ && !failed)
-                    add(std::span(&backup_end_tag, 1));
+                    add(std::span<std::byte const>(end_record_));
             },
             ec);
         if (!ec)
@@ -728,6 +732,7 @@ private:
     std::map<std::string, std::uint64_t> uncopied_packs_;        ///< With their sizes.
     std::set<std::pair<std::uint64_t, std::uint64_t>> verified_; ///< Chunks, by pack and offset.
     bool is_group_ = false;
+    std::vector<std::byte> end_record_{backup_end_tag}; ///< Of a group's log.
     std::string series_; ///< Of the snapshot that was copied last; see backup_names.
     std::vector<stored_object> copied_packs_;
     position needed_ = 0; ///< A restore that ends before this record has lost some to damage.

@@ -34,9 +34,10 @@ public:
     static constexpr std::uint64_t lag_ms_max = 120'000;
 
     struct shard {
-        std::vector<restorable_range> ranges{}; ///< Of the wanted history. Empty: it has no state.
-        std::uint64_t reached_ms = 0;           ///< It has all commands from before this time.
-        bool has_lost_end = false;              ///< A watermark names records that it lacks.
+        std::vector<restorable_range> ranges{}; ///< Of all histories.
+        restorable_range end{}; ///< The last one of the wanted history. Empty if that has no state.
+        std::uint64_t reached_ms = 0; ///< It has all commands from before this time.
+        bool has_lost_end = false;    ///< A watermark names records that it lacks.
     };
     struct fault {
         std::string storage{};
@@ -132,9 +133,10 @@ private:
         auto const history = to.history != 0 ? to.history : histories.rbegin()->first;
         shard s{list_ranges(*storage, to.packing, ec)};
         note(name, ec);
-        std::erase_if(s.ranges, [history](auto const& r) { return r.history != history; });
-        auto const end = s.ranges.empty() ? restorable_range() : s.ranges.back();
-        s.reached_ms = end.last_unix_ms;
+        for (auto const& r : s.ranges)
+            if (r.history == history)
+                s.end = r;
+        s.reached_ms = s.end.last_unix_ms;
         for (auto at = claims_.lower_bound(n); at != claims_.end() && at->first == n; ++at) {
             auto const& w = at->second.mark;
             if (std::ranges::count(histories[history], backup_names::group_owner({w.group, 0}),
@@ -142,7 +144,7 @@ private:
                 continue;
             newest_ms_ = (std::max)(newest_ms_, w.unix_ms);
             every_ms_ = (std::max)(every_ms_, at->second.every_ms);
-            if (w.last <= end.last)
+            if (w.last <= s.end.last)
                 s.reached_ms = (std::max)(s.reached_ms, w.unix_ms);
             else
                 s.has_lost_end = true;

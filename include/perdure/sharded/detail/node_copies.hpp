@@ -18,6 +18,7 @@
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
+#include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
@@ -194,11 +195,12 @@ private:
                                        std::max<nanoseconds>(seconds(5), 8 * election_timeout));
     }
 
-    /// The first founder of a restored shard must not stand in for its lost directory.
+    /// The founder of a restored shard must not stand in for its lost directory.
     bool needs_copy(shard_map const& map, mapped_group const& g, group_number n) const
     {
-        return g.involves(options_.self) && !(map.is_restored && n != map_group &&
-                                              g.identity == 0 && g.wanted.front() == options_.self);
+        return g.involves(options_.self) &&
+               !(map.is_restored && n != map_group && g.identity == 0 &&
+                 restorer_of(map, n) == options_.self);
     }
     bool has_new_leader(shard_copy const& c) const
     {

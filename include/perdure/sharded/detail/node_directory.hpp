@@ -43,6 +43,7 @@ struct node_directory {
         std::optional<shard_map> map{};
         std::uint64_t space = 0; ///< See space_for_log.
         bool is_restoring = false, is_restored = false;
+        std::vector<std::byte> restored_share{}; ///< The bytes of that mark.
     };
 
     /// Locks the directory, reads it, and completes interrupted removals.
@@ -64,6 +65,8 @@ struct node_directory {
                 files.open(path + "/lock", open_mode::create, ec));
         if (!ec)
             found.lock->lock(ec);
+        if (!ec && found.is_restored)
+            found.restored_share = read_small_file(files, path + '/' + restored_mark, ec);
         if (!ec)
             found.map = read_map(files, path, self, ec);
         if (ec)

@@ -10,6 +10,7 @@
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
+#include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/options.hpp>
@@ -55,7 +56,7 @@ inline restored_shards judge_backup(shard_connector const& connect, std::uint32_
                                           "reading how far the backup has come, in " +
                                               survey.faults().front().storage);
     for (std::uint32_t n = 0; n != survey.shards().size(); ++n)
-        if (survey.shards()[n].ranges.empty())
+        if (survey.shards()[n].end.last == 0)
             throw boost::system::system_error(errc::no_snapshot, restoring_text(n, shards));
     if (!done.lagging.empty())
         refuse_lag(done.lagging,
@@ -87,8 +88,10 @@ restored_shards restore_node(World const& world, sharded_options const& options,
     if (found.map || (!found.copies.empty() && !was_begun))
         ec = make_error_code(boost::system::errc::file_exists);
     auto const restoring = found.path + '/' + node_directory::restoring_mark;
+    auto const share = share_of(first_map(options), options.self);
     if (!ec)
-        write_small_file(files, found.path, node_directory::restoring_mark, {}, ec);
+        write_small_file(files, found.path, node_directory::restoring_mark, encode_share(share),
+                         ec);
     for (auto const n : found.copies) // The earlier attempt may have had other nodes or times.
         if (!ec)
             node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
@@ -97,13 +100,11 @@ restored_shards restore_node(World const& world, sharded_options const& options,
     // While one client lives, the next ones reuse its connection and its credentials.
     auto const first_client = connect(watermark_store::index_name);
     auto done = judge_backup(connect, options.shards, to);
-    auto const first = first_map(options);
-    for (std::uint32_t n = 0; n != options.shards; ++n) {
-        if (first.shards[n].wanted.front() != options.self)
-            continue;
+    for (auto const n : share) {
         auto const storage = connect(backup_name(n, options.shards));
-        auto const& shard = done.share[n] = restore_directory(
-            *storage, found.path + '/' + name_of_group(n), to, world.entropy(), ec, files);
+        auto const& shard = done.share[n] =
+            restore_directory(*storage, found.path + '/' + name_of_group(n), to, world.entropy(),
+                              ec, files, options.self);
         check(ec, restoring_text(n, options.shards));
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
         if (shard.next_is_undated && done.complete_unix_ms != 0) {

@@ -22,6 +22,7 @@
 #include <perdure/sharded/detail/node_copies.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
+#include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/detail/shard_planner.hpp>
 #include <perdure/sharded/detail/shard_router.hpp>
@@ -192,6 +193,12 @@ private:
             return end(explained(errc::acknowledged_data_lost,
                                  "the directory " + options_.directory +
                                      ", whose restore_shards() has not finished; repeat that"));
+        if (found.is_restored && !found.map &&
+            !has_share(share_of(first_, options_.self), found.restored_share, found.copies))
+            return end(explained(errc::wrong_member,
+                                 "the directory " + options_.directory +
+                                     ", which was restored for another node or other nodes, shards "
+                                     "or copies; restore it with the program's options"));
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;

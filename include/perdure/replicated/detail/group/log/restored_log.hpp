@@ -57,6 +57,8 @@ public:
     error_code take(position at, std::span<std::byte const> record, replay_target& target)
     {
         is_complete_ = record[0] == backup_end_tag && at <= point_.index + 1;
+        if (is_complete_ && record.size() > 1)
+            named_founder_ = byte_reader(record.subspan(1)).u32();
         if (record[0] == backup_end_tag || at != point_.index + 1)
             return {}; // The snapshot has it, or an earlier record is lost.
         entry_kind kind{};
@@ -102,7 +104,10 @@ public:
                                       "another member, or restore a backup"
                                     : "its log or snapshot is damaged or unreadable; restore it "
                                       "again");
-        if (!is_alone_ && o.self != founder) // Each restored directory would found its own group.
+        // Each restored directory would found its own group.
+        if (named_founder_ != 0 && o.self != named_founder_)
+            return refuse(errc::wrong_member, "for node " + std::to_string(named_founder_));
+        if (!is_alone_ && named_founder_ == 0 && o.self != founder)
             return refuse(errc::wrong_member,
                           "only the listed member with the lowest id may open it, which is " +
                               std::to_string(founder) +
@@ -155,6 +160,7 @@ private:
 
     log_point point_; ///< After the last entry that was applied.
     error_code refusal_;
+    member_id named_founder_ = 0; ///< A cluster's restore chooses it.
     bool is_alone_ = false;
     bool is_complete_ = false;
     log_index first_ = 0;

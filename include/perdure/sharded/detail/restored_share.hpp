@@ -1,0 +1,56 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_DETAIL_RESTORED_SHARE_HPP
+#define PERDURE_SHARDED_DETAIL_RESTORED_SHARE_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/sharded/detail/shard_map.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <vector>
+
+// Which node restores which shard of a new cluster.
+
+namespace perdure::detail {
+
+/// The node that restores a shard, and founds its group. The other copies fetch the state from it.
+inline member_id restorer_of(shard_map const& map, group_number n)
+{
+    auto const& wanted = map.shards[n].wanted;
+    return wanted[n % wanted.size()];
+}
+
+inline std::vector<group_number> share_of(shard_map const& first, member_id node)
+{
+    std::vector<group_number> share;
+    for (group_number n = 0; n != first.shards.size(); ++n)
+        if (restorer_of(first, n) == node)
+            share.push_back(n);
+    return share;
+}
+
+/// For the mark that a restore leaves in the directory.
+inline std::vector<std::byte> encode_share(std::vector<group_number> const& share)
+{
+    std::vector<std::byte> bytes;
+    for (auto const n : share)
+        byte_writer(bytes).u32(n);
+    return bytes;
+}
+
+/// Whether a directory was restored with this share. Otherwise a shard would have no founder, or two.
+/// @param mark  perdure 0.8 left it empty
+inline bool has_share(std::vector<group_number> const& share, std::span<std::byte const> mark,
+                      std::vector<group_number> copies)
+{
+    std::ranges::sort(copies);
+    return std::ranges::includes(copies, share) &&
+           (mark.empty() || std::ranges::equal(mark, encode_share(share)));
+}
+
+} // namespace perdure::detail
+
+#endif
