@@ -55,10 +55,12 @@ TEST_CASE("sharded format: version 2 only appends, and reads version 1")
     map.nodes[0].own_address = "c:1";
     map.nodes[0].stamp = 9;
     map.nodes[0].has_rival = true;
+    map.nodes[1].facts.has_backup = true;
+    map.nodes[1].facts.backup_age_s = 12;
     CHECK(hex(message::encode(map)) == hex(message::encode(sample_map())) +
                                            "8202010007000000010002000000010000000000"
-                                           "03000000633a31090000000000000001"
-                                           "00000000000000000000000000");
+                                           "03000000633a310900000000000000010000000000"
+                                           "00000000000000000000000000010c000000");
     CHECK(message::decode<shard_map>(message::encode(map)) == map);
 
     auto report = sample_report();
@@ -72,15 +74,20 @@ TEST_CASE("sharded format: version 2 only appends, and reads version 1")
     report.stamp = 9;
     report.stopped = {3};
     report.rivals = {5};
+    report.facts.has_backup = true;
+    report.facts.backup_age_s = 12;
     report.details = {9000, 4,  5, true, {{perdure::problem_kind::stopped, "x"}}, {{6, "y", true}},
                       {7},  {8}};
     std::string const details = "282300000405000000000000000101000301000000780100060000000100000079"
                                 "01010007000000010008000000";
     CHECK(hex(message::encode(report))
-              .ends_with("820203000000633a310900000000000000010003000000010005000000" + details + "50000000"));
+              .ends_with("820203000000633a310900000000000000010003000000010005000000"
+                         "010c000000" +
+                         details + "50000000"));
     CHECK(message::decode<node_report>(message::encode(report)) == report);
-    CHECK(hex(message::encode(detail::keeper_view{{{1, {2, 3}, report.details}}, {4}, {0}})) ==
-          "04010001000000020300000000000000" + details + "010004000000010000000000");
+    CHECK(
+        hex(message::encode(detail::keeper_view{{{1, report.facts, report.details}}, {4}, {0}})) ==
+        "04010001000000010200000000000000010c000000" + details + "010004000000010000000000");
 }
 
 TEST_CASE("sharded format: a key keeps its shard")

@@ -42,7 +42,7 @@ METRICS: Table = {
     "group_chosen_index": OF_ONE_SHARD, "state_applied_position": OF_ONE_SHARD,
 }
 ALERTS: Table = {
-    "MemberUnreachable": "NodeSilent", **dict.fromkeys(["NoBackup", "BackupBehind"], Lacking("the metering example has no backup")),
+    "MemberUnreachable": "NodeSilent", "NoBackup": Lacking("the metering example has no backup"),
     **dict.fromkeys(["WorkflowsStuck", "WorkflowStepHangs", "BreakerOpen", "PeerHung"], Lacking("it is about another part")),
 }
 COMMANDS: Table = {

@@ -31,6 +31,8 @@ groups:
       - alert: NotReady
         expr: perdure_sharded_ready == 0
         for: 15m
+      - alert: BackupBehind
+        expr: perdure_backup_age_seconds > 600
       - alert: CallsFail # More than one call in a hundred, apart from the errors of the commands themselves.
         expr: >
           sum by (name) (rate(perdure_sharded_calls_total{outcome=~"unavailable|timed_out|overloaded"}[2m]))

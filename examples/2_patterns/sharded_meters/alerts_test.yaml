@@ -82,3 +82,10 @@ tests:
       - { alertname: CallsFail, eval_time: 24m, exp_alerts: [] }
       - { alertname: CallsFail, eval_time: 25m, exp_alerts: [{ exp_labels: { name: "meters" } }] }
       - { alertname: CallsFail, eval_time: 42m, exp_alerts: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'perdure_backup_age_seconds{name="meters"}', values: 599x19 601x19 599 }
+    alert_rule_test:
+      - { alertname: BackupBehind, eval_time: 19m, exp_alerts: [] }
+      - { alertname: BackupBehind, eval_time: 20m, exp_alerts: [{ exp_labels: { name: "meters" } }] }
+      - { alertname: BackupBehind, eval_time: 40m, exp_alerts: [] }

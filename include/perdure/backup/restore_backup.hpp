@@ -20,17 +20,18 @@ namespace perdure {
 
 namespace detail {
 
-/// The work of restore_backup(), for any back end.
+/// The work of restore_backup(), for any back end. @param founder  see restorer::run
 template <class Files>
 restored_backup restore_directory(backup_storage& storage, std::string const& directory,
-                                  restore_point to, std::uint64_t salt, error_code& ec, Files files)
+                                  restore_point to, std::uint64_t salt, error_code& ec, Files files,
+                                  std::uint32_t founder = 0)
 {
     backup_draft draft(files, directory);
     draft.check(ec);
     restored_backup done;
     for (int attempt = 1; !ec; ++attempt) {
         restorer restorer(storage, files, draft, to, attempt > 2 ? attempt : 0);
-        done = restorer.run(salt, ec);
+        done = restorer.run(salt, founder, ec);
         to.history = done.history;
         if (!ec || !restorer.was_overtaken() || attempt == 6)
             break;
@@ -41,6 +42,24 @@ restored_backup restore_directory(backup_storage& storage, std::string const& di
     if (ec)
         draft.discard();
     return done;
+}
+
+/// The work of list_backup(), for any back end.
+inline std::vector<restorable_range> list_ranges(backup_storage& storage,
+                                                 log_packing const& packing, error_code& ec)
+{
+    auto listed = storage.list(ec);
+    for (int attempt = 1; !ec; ++attempt) {
+        auto ranges = backup_reading::read_ranges(storage, listed, packing.encryption.get(), ec);
+        // A running backup may have removed objects meanwhile.
+        error_code unlisted;
+        auto const before = std::exchange(listed, storage.list(unlisted));
+        if (unlisted || attempt == 4 ||
+            std::ranges::includes(listed, before, {}, &stored_object::name, &stored_object::name))
+            return ranges;
+        ec = {};
+    }
+    return {};
 }
 
 } // namespace detail
@@ -98,19 +117,7 @@ std::vector<restorable_range> list_backup(Backend& from, error_code& ec,
                                           log_packing const& packing = {})
 {
     detail::backup_storage_of<Backend&> storage(from);
-    auto listed = storage.list(ec);
-    for (int attempt = 1; !ec; ++attempt) {
-        auto ranges =
-            detail::backup_reading::read_ranges(storage, listed, packing.encryption.get(), ec);
-        // A running backup may have removed objects meanwhile.
-        error_code unlisted;
-        auto const before = std::exchange(listed, storage.list(unlisted));
-        if (unlisted || attempt == 4 ||
-            std::ranges::includes(listed, before, {}, &stored_object::name, &stored_object::name))
-            return ranges;
-        ec = {};
-    }
-    return {};
+    return detail::list_ranges(storage, packing, ec);
 }
 
 } // namespace perdure

@@ -96,6 +96,9 @@ void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
     m.gauge("perdure_sharded_misplaced_shards", "Shards that move, or wait for a move.",
             s.misplaced, l);
     m.gauge("perdure_sharded_map_current", "1 if the map was confirmed lately.", s.current, l);
+    if (s.backup_age)
+        m.gauge("perdure_backup_age_seconds",
+                "The age of the oldest command that the backup lacks.", *s.backup_age, l);
     m.gauge("perdure_sharded_ready", "1 if this node is ready for calls.", s.ready, l);
     m.gauge("perdure_sharded_nodes", "The nodes in the map.", s.nodes.size(), l);
     m.gauge("perdure_sharded_silent_nodes", "Nodes that do not report.",

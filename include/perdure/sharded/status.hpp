@@ -9,7 +9,9 @@
 #include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/sharded/node.hpp>
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <vector>
 
@@ -61,6 +63,9 @@ struct sharded_status {
     /// As replicated_status::unproved_peers, for the processes that this one talks to about the map.
     /// `perdure-ctl status` shows those of all nodes.
     std::vector<peer_link_status> unproved_peers{};
+    /// The age of the oldest command that the backup of any shard lacks. Unset if no node has a backup.
+    /// For other nodes' shards it is up to a fifth too low, and 0 below backup_options::every plus 10 s.
+    std::optional<std::chrono::nanoseconds> backup_age{};
 };
 
 /// On one line, for people.

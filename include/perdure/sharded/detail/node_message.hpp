@@ -185,7 +185,7 @@ void fields(auto& io, is<node_details> auto& d)
 }
 void fields(auto& io, is<keeper_view::heard_node> auto& n)
 {
-    io(n.id, n.facts, n.details);
+    io(n.id, n.facts, n.facts.has_backup, n.facts.backup_age_s, n.details);
 }
 void fields(auto& io, is<keeper_view> auto& v)
 {
@@ -196,11 +196,12 @@ void additions(auto& io, is<shard_map> auto& m)
 {
     io(m.placement, m.drained, m.awaited, m.stopped);
     for (auto& n : m.nodes)
-        io(n.own_address, n.stamp, n.has_rival);
+        io(n.own_address, n.stamp, n.has_rival, n.facts.has_backup, n.facts.backup_age_s);
 }
 void additions(auto& io, is<node_report> auto& r)
 {
-    io(r.wants, r.address, r.stamp, r.stopped, r.rivals, r.details);
+    io(r.wants, r.address, r.stamp, r.stopped, r.rivals, r.facts.has_backup, r.facts.backup_age_s,
+       r.details);
     for (auto& c : r.copies)
         io(c.kib);
 }

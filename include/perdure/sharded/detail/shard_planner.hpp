@@ -308,7 +308,7 @@ private:
     std::set<member_id> ready_; ///< The nodes that can take a copy or lead now.
     std::map<member_id, duration> away_since_;
     std::map<member_id, duration> claims_; ///< Since then a node has reported a new address.
-    std::vector<duration> handed_over_; ///< By shard.
+    std::vector<duration> handed_over_;    ///< By shard.
 };
 
 } // namespace perdure::detail

@@ -16,6 +16,7 @@
 #include <perdure/replicated/any_coordination.hpp>
 #include <perdure/replicated/detail/group/log/memory_share.hpp>
 #include <perdure/replicated/memory_budget.hpp>
+#include <perdure/sharded/detail/backup_coverage.hpp>
 #include <perdure/sharded/detail/call_meter.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/copy_rules.hpp>
@@ -26,6 +27,7 @@
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_health.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
+#include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/detail/shard_planner.hpp>
 #include <perdure/sharded/detail/shard_router.hpp>
@@ -166,6 +168,7 @@ public:
     {
         auto s = link_.map() ? status_of(*known_map(), link_.is_current()) : sharded_status();
         s.self = options_.self;
+        coverage_.add_age(s);
         if (life_.is(phase::open))
             check_health();
         if (life_.is(phase::open)) {
@@ -183,6 +186,7 @@ public:
     }
     void observe(std::weak_ptr<copy_observer> observer) override
     {
+        backup_ = observer;
         copies_->observe(std::move(observer));
         wake();
     }
@@ -210,6 +214,12 @@ private:
             return end(explained(errc::acknowledged_data_lost,
                                  "the directory " + options_.directory +
                                      ", whose restore_shards() has not finished; repeat that"));
+        if (found.is_restored && !found.map &&
+            !has_share(share_of(first_, options_.self), found.restored_share, found.copies))
+            return end(explained(errc::wrong_member,
+                                 "the directory " + options_.directory +
+                                     ", which was restored for another node or other nodes, shards "
+                                     "or copies; restore it with the program's options"));
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;
@@ -314,6 +324,7 @@ private:
             copies_->step(map.get(), link_.is_current());
             is_stamp_due_ = survey_.step(copies_->all(), world_.now()) || is_stamp_due_;
             follow_membership();
+            follow_backup(map.get());
             store_map();
             follow_volume();
         }
@@ -338,6 +349,20 @@ private:
         });
     }
 
+    void follow_backup(shard_map const* map)
+    {
+        if (!map)
+            return;
+        std::optional<node_backup_status> own;
+        if (auto const backup = backup_.lock())
+            own = backup->step(options_.self, map->identity);
+        std::vector<std::uint32_t> led;
+        for (auto const& [n, c] : copies_->all())
+            if (n != map_group && c.serves && c.status.leader == options_.self)
+                led.push_back(n);
+        coverage_.update(*map, options_.self, std::move(own), std::move(led), world_.now());
+    }
+
     node_report report() const
     {
         node_report r{.founding = may_found() ? founding_ : 0,
@@ -359,6 +384,7 @@ private:
                      .needed_keys = survey_.needed_keys()};
         add_health(r, problems, copies_->all());
         add_security(r.details, options_, link_.peers(), link_.map().get());
+        coverage_.add_facts(r.facts);
         return r;
     }
 
@@ -516,6 +542,7 @@ private:
         auto all = copy_problems(copies_->all(), link_.is_current() ? link_.map().get() : nullptr);
         if (link_.map())
             add_option_problems(options_, *link_.map(), all);
+        coverage_.add_problem(all);
         return all;
     }
 
@@ -621,6 +648,8 @@ private:
     std::shared_ptr<node_copies<World>> copies_;
     std::shared_ptr<coordination_service> users_store_;
     copy_survey survey_;
+    std::weak_ptr<copy_observer> backup_;
+    backup_coverage coverage_;
     problem_list problems_;
 
     life_cycle life_;
