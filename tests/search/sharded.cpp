@@ -75,7 +75,10 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("name", o.name, {"cells"});
     r.draw("patience", o.patience, {2s});
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
+    r.draw("adds_itself", o.adds_itself, {true});
     r.draw("moves_max", o.moves_max, {1, 8});
+    r.draw("move_bytes_per_second", o.move_bytes_per_second, {32'768});
+    r.draw("bytes_waiting_max", o.bytes_waiting_max, {20'000});
     r.draw("storage.snapshot_every_bytes", o.storage.snapshot_every_bytes, {500}, 2);
     r.draw("storage.log.segment_bytes", o.storage.log.segment_bytes, {8192}, 2); // The log moves.
     if (r.has("memory"))
@@ -224,11 +227,11 @@ private:
             done(ec);
         });
         if (r.look)
-            n.object->async_query(r.key, &shard_of_cells::at, r.key, std::move(ended));
+            (*n.object)[r.key].async_query(&shard_of_cells::at, r.key, std::move(ended));
         else if (repeats != 0)
-            n.object->async_execute_once(r.key, text(r.value), r, std::move(ended));
+            (*n.object)[r.key].async_execute_once(text(r.value), r, std::move(ended));
         else
-            n.object->async_execute(r.key, r, std::move(ended));
+            (*n.object)[r.key].async_execute(r, std::move(ended));
     }
     /// A caller makes one call after the other, until one fails.
     void keep_calling(node& n, random_stream random, int left)
@@ -330,7 +333,8 @@ private:
                std::ranges::none_of(s.nodes, &perdure::sharded_node_status::draining) &&
                std::ranges::all_of(s.shards, [](auto const& g) { return g.lagging.empty(); }) &&
                std::ranges::all_of(s.problems, [](auto const& p) {
-                   return p.kind == perdure::problem_kind::not_a_member;
+                   return p.kind == perdure::problem_kind::not_a_member ||
+                          p.kind == perdure::problem_kind::unsafe_founder;
                });
     }
     /// Requests of the operator may still be under way, so it must last.

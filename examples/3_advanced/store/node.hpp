@@ -96,9 +96,9 @@ public:
                 [reply](std::exception_ptr const&, std::string found) { reply(std::move(found)); });
         };
         if (changes)
-            return shards_.async_execute(key, std::move(words), now, std::move(ended));
-        shards_.async_query(
-            key, &shard::ask, std::move(words), now,
+            return shards_[key].async_execute(std::move(words), now, std::move(ended));
+        shards_[key].async_query(
+            &shard::ask, std::move(words), now,
             [this, ended = std::move(ended)](perdure::error_code ec, shard::answer a) {
                 if (ec || a.transaction.empty())
                     return ended(ec, std::move(a.text));
@@ -248,14 +248,14 @@ private:
         o.memory = std::make_shared<perdure::memory_budget>(std::size_t{512} << 20);
         o.patience = std::chrono::seconds(5);
         // A long value keeps an event loop busy for tenths of a second, which others must not take
-        // for a failure. Assign the field, because `o.consensus = {...}` would also lower a group's
-        // two limits on throughput.
+        // for a failure.
         o.consensus.election_timeout = std::chrono::seconds(1);
         // A value may be as long as Redis allows. If the disks take longer than `patience` for it,
         // the reply says that the outcome is unknown.
         constexpr std::size_t beside = std::size_t(1) << 20;
         o.consensus.command_bytes_max = redis::word_max + beside;
         o.consensus.bytes_waiting_max = 2 * o.consensus.command_bytes_max;
+        o.bytes_waiting_max = 2 * o.consensus.bytes_waiting_max;
         o.network.message_bytes_max = redis::word_max + 2 * beside;
         return o;
     }

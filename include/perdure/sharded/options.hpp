@@ -13,6 +13,7 @@
 #include <perdure/sharded/node.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -31,10 +32,12 @@ struct sharded_options {
     /** The first nodes, which all have the same list. A later node lists itself and some others.
      *
      *  After the founding, the map names the nodes, their zones and their weights. This list then
-     *  only says where to fetch the map, and which other address to try for a node.
+     *  says where to fetch the map, and which other address to try for a node. If this node's own
+     *  address changes here, the map follows, unless an operator has given the node another one.
      */
     std::vector<sharded_node> nodes{};
-    /// The number of shards, from 1 to 8192. Only the founding uses it.
+    /// The number of shards, from 1 to 8192. It never changes, so a node of a cluster with another
+    /// number does not open, unless this has its default.
     /// Too high: idle traffic, memory and the requests of a backup grow.
     /// Too low: the nodes' shares are uneven, and each snapshot and move is large.
     std::uint32_t shards = 64;
@@ -53,7 +56,7 @@ struct sharded_options {
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// As replicated_options::consensus, for each shard.
-    replica_options consensus = replicated_options().consensus;
+    replica_options consensus{};
     /// As replicated_options::network. All shards share these connections.
     peer_link_options network{};
     /// As replicated_options::storage, for each shard. `log` is the log that they share, and
@@ -63,7 +66,7 @@ struct sharded_options {
     /// Empty: 256 MiB, but at most a 32nd of the space that the log has.
     std::shared_ptr<memory_budget> memory{};
     /// The sharded_status::identity of an existing cluster. With an empty directory, this node then
-    /// never founds or joins another. One or two first nodes need it before they are outnumbered.
+    /// never founds or joins another. The problem `unsafe_founder` says when a node needs it.
     std::uint64_t joins = 0;
     /// If true, every process that has the secret may change the nodes, as `perdure-ctl` does.
     /// Otherwise only nodes may. It also admits that tool to the group of each shard.
@@ -77,11 +80,28 @@ struct sharded_options {
     /// Too high: shards lack a copy for longer.
     /// Too low: a reboot moves all of a node's data away and back.
     std::chrono::nanoseconds replace_after = std::chrono::minutes(5);
-    /// The most copies that one node sends and receives concurrently; at least 1. A node also begins
-    /// to receive at most four copies a second.
+    /// The most copies that one node sends and receives concurrently; at least 1. A copy below 8 MiB
+    /// counts as that fraction of one, but at least as a 32nd.
     /// Too high: moves take more of the network and the disk from calls.
     /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
+    /// The bytes a second that one node sends and receives for moves, on average; at least 1024. Each
+    /// copy travels at full speed, and the next one waits. A database counts as 16 MiB.
+    /// Too high: moves take more of the network and the disk from calls.
+    /// Too low: a lost node is replaced slowly.
+    std::uint64_t move_bytes_per_second = std::uint64_t{64} << 20;
+
+    /** The most bytes of calls that wait for their answers, apart from the commands at this node's own
+     *  copies, which `memory` limits. Each counts 512 bytes more than its encoded size. More calls are
+     *  refused with errc::overloaded. One of several shards gets at most half, so that a dead one leaves
+     *  room for the others.
+     *
+     *  Too high: an outage takes more memory. Too low: bursts are refused.
+     */
+    std::size_t bytes_waiting_max = std::size_t{256} << 20;
+    /// If true, a node that the cluster does not have adds itself, with its entry in `nodes`. A
+    /// drained one stays out until its next start, and then returns without its old copies.
+    bool adds_itself = false;
 };
 
 } // namespace perdure

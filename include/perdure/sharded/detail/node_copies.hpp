@@ -19,6 +19,7 @@
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
+#include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
@@ -28,6 +29,7 @@
 #include <perdure/world/detail/waiter.hpp>
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -55,10 +57,17 @@ struct shard_copy {
     time_point configured_since{};                ///< Of that configuration.
     std::optional<change_request::kind> change{}; ///< In flight.
     bool serves = false;                          ///< See serves_calls.
+    bool has_served = false;                      ///< Since it was opened.
     bool is_observed = false;
     std::optional<time_point> removed_since{};
     error_code failure{}; ///< Of the last opening.
     time_point retry_at{};
+
+    bool has_stopped() const
+    {
+        return failure ||
+               (at == phase::open && find_problem(status.problems, problem_kind::stopped));
+    }
 };
 
 /* Opens, changes and deletes a node's copies as the map says. copy_rules.hpp has the decisions.
@@ -88,6 +97,8 @@ public:
 
     bool has_ended() const noexcept { return is_abandoned_; }
     std::map<group_number, shard_copy> const& all() const noexcept { return all_; }
+    /// The new leaders that its copies of shards have seen.
+    std::uint64_t elections() const noexcept { return elections_; }
     /// Whether a copy opens or closes, or files are being deleted.
     bool is_busy() const
     {
@@ -148,8 +159,10 @@ public:
             if (c.at != phase::open)
                 continue;
             auto const leader = std::exchange(c.status, c.engine.group->status()).leader;
-            if (leader != c.status.leader)
+            if (leader != c.status.leader) {
                 c.led_since = world_.now();
+                elections_ += n != map_group && c.status.leader != 0;
+            }
             auto const before =
                 std::exchange(c.configuration, c.engine.group->configuration_index());
             if (before != c.configuration)
@@ -168,6 +181,8 @@ public:
             if (c.at != phase::open || c.status.leader == 0)
                 continue;
             all.push_back({n, c.status.leader});
+            if (c.status.leader == options_.self)
+                all.back().kib = kib_of(n, c);
             if (c.status.leader != options_.self || c.change == change_request::kind::remove)
                 continue;
             // A new leader has not heard yet what its followers have stored.
@@ -205,11 +220,22 @@ private:
                                        std::max<nanoseconds>(seconds(5), 8 * election_timeout));
     }
 
-    /// The first founder of a restored shard must not stand in for its lost directory.
+    /// It is coarse, because each change causes a report. The snapshots of a database lack its files.
+    std::uint32_t kib_of(group_number n, shard_copy const& c) const
+    {
+        if (types_.database && n != map_group)
+            return 0;
+        auto const kib = std::min<std::uint64_t>(c.engine.state->status().bytes >> 10, 1U << 31);
+        auto const unit = std::max<std::uint64_t>(std::bit_floor(kib) / 4, 4);
+        return static_cast<std::uint32_t>((kib / unit + 1) * unit);
+    }
+
+    /// The founder of a restored shard must not stand in for its lost directory.
     bool needs_copy(shard_map const& map, mapped_group const& g, group_number n) const
     {
-        return g.involves(options_.self) && !(map.is_restored && n != map_group &&
-                                              g.identity == 0 && g.wanted.front() == options_.self);
+        return g.involves(options_.self) &&
+               !(map.is_restored && n != map_group && g.identity == 0 &&
+                 restorer_of(map, n) == options_.self);
     }
     bool has_new_leader(shard_copy const& c) const
     {
@@ -228,6 +254,7 @@ private:
             (c.founders <= 2 || c.status.identity != g.identity))
             return close(n, c, false);
         c.serves = serves_calls(c.status, g);
+        c.has_served = c.has_served || c.serves;
         if (auto const o = observer_.lock();
             o && n != map_group && g.identity != 0 && !std::exchange(c.is_observed, true))
             o->on_copy(n, map.shard_count(), c.engine.state);
@@ -411,6 +438,7 @@ private:
     std::shared_ptr<shared_log> log_;
     std::map<group_number, shard_copy> all_;
     std::weak_ptr<copy_observer> observer_;
+    std::uint64_t elections_ = 0;
     bool has_unused_records_ = true; ///< A crash may have followed a deletion.
     bool is_deleting_log_ = false, is_abandoned_ = false;
 };

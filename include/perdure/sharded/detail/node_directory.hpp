@@ -42,6 +42,7 @@ struct node_directory {
         std::vector<group_number> copies{};
         std::optional<shard_map> map{};
         bool is_restoring = false, is_restored = false;
+        std::vector<std::byte> restored_share{}; ///< The bytes of that mark.
     };
 
     /// Locks the directory, reads it, and completes interrupted removals.
@@ -63,6 +64,8 @@ struct node_directory {
                 files.open(path + "/lock", open_mode::create, ec));
         if (!ec)
             found.lock->lock(ec);
+        if (!ec && found.is_restored)
+            found.restored_share = read_small_file(files, path + '/' + restored_mark, ec);
         if (!ec)
             found.map = read_map(files, path, self, ec);
         if (ec)

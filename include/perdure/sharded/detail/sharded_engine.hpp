@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/clients/client_engine.hpp>
+#include <perdure/sharded/detail/node_measurements.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/key.hpp>
 #include <perdure/sharded/options.hpp>
@@ -22,15 +23,24 @@
 
 #include <boost/asio/any_io_executor.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
+
+/// The progress of one node's backup.
+struct node_backup_status {
+    std::chrono::nanoseconds age{};          ///< The highest backup_status::age of its shards.
+    std::chrono::nanoseconds every{};        ///< See backup_options.
+    std::optional<health_problem> problem{}; ///< One that concerns no single shard.
+};
 
 /// Follows the copies of one node, as a backup does.
 class copy_observer {
@@ -38,6 +48,8 @@ public:
     /// Gets each copy of a founded shard once it is open, and a null state when it has closed.
     virtual void on_copy(std::uint32_t shard, std::uint32_t shards,
                          std::shared_ptr<state_engine> const&) = 0;
+    /// The node calls it at least once a second, as soon as it has a map.
+    virtual node_backup_status step(member_id self, std::uint64_t cluster) = 0;
 
 protected:
     ~copy_observer() = default;
@@ -63,13 +75,15 @@ public:
     virtual void abandon() = 0;
 
     /// See state_engine::execute.
-    virtual void execute(waiting_operation&, any_command&, std::nullptr_t, shard_key) = 0;
+    virtual void execute(waiting_operation&, any_command&, client_command const* from,
+                         shard_key) = 0;
     virtual void query(shard_key, shard_query) = 0;
     /// Calls `f` with the number of shards, as soon as that is known.
     virtual void count_shards(std::function<void(error_code, std::uint32_t)> f) = 0;
     virtual void change(node_request, waiting<>) = 0;
 
     virtual sharded_status status() = 0;
+    virtual node_measurements measurements() const = 0;
     virtual std::string address() const = 0;
     virtual void observe(std::weak_ptr<copy_observer>) = 0;
     /// Calls `f` for each open copy of a shard.
