@@ -30,6 +30,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <sstream>
 #include <string>
 #include <tuple>
@@ -95,6 +96,18 @@ struct sink {
     int count = 0;
     int apply(document const&) { return ++count; }
     void serialize(auto& archive, unsigned) { archive& count; }
+};
+
+/// Its second version has a mistake: it writes the bytes of the first one, and cannot read them.
+template <std::uint16_t Version>
+struct forgetful_codec {
+    static constexpr std::uint16_t version() { return Version; }
+    static std::vector<std::byte> encode(long n) { return {static_cast<std::byte>(n)}; }
+    static std::optional<long> decode(std::span<std::byte const> bytes,
+                                      std::uint16_t written = Version)
+    {
+        return bytes.size() == written ? std::optional(static_cast<long>(bytes[0])) : std::nullopt;
+    }
 };
 
 /// A program with another factor gives other results.
@@ -956,6 +969,24 @@ TEST_CASE("client: a full send queue does not multiply the encoding", "[replicat
                         [&](error_code ec, int) { done += ec ? 0 : 1; });
     CHECK(g.machines.run_until([&] { return done == 20; }, 6s));
     CHECK(encodings <= 60); // One of each measures it, and one finds the queue full.
+}
+
+TEST_CASE("client: a member reads a command back if it logs it in another version",
+          "[replicated][sim]")
+{
+    using newer = basic_replicated<ledger, long, simulation::world, forgetful_codec<2>>;
+    simulated_group<> g(1);
+    g.install(1, [](simulation::world const& w, replicated_options const& o) {
+        auto const m = std::make_shared<newer>(w, o);
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    g.add_idle_machine("client");
+    g.machines.run_for(2s);
+    basic_replicated_client<ledger, long, simulation::world, forgetful_codec<1>> c(
+        g.machines.world_of("client"), {.members = g.listed});
+    CHECK(g.wait_for<std::uint64_t>(c.async_execute(1), 1min).first == errc::cannot_encode);
+    CHECK(g.wait_for<std::uint64_t>(c.async_query(&ledger::size), 1min) == result(0));
 }
 
 TEST_CASE("client: a command stays with an overloaded leader while that leads",
