@@ -80,6 +80,9 @@ asio::awaitable<void> ask(asio::io_context& io, std::string directory)
     int const by_lambda = co_await s.async_query(
         [](auto const& state, std::string const& name) { return state.left(name); }, item + "");
     CHECK(by_lambda == 2);
+    int const with_function = co_await s.async_query(
+        [](shelves const& state, auto count) { return count(state, "desk", "desk"); }, both);
+    CHECK(with_function == 8);
 
     auto later = s.async_query(&shelves::left, std::string("sofa")); // It has its own copy.
     perdure::error_code failed;

@@ -55,6 +55,8 @@ std::size_t bytes_of_argument([[maybe_unused]] T const& argument)
 {
     if constexpr (requires { std::size_t{argument.size()} * sizeof(typename T::value_type); })
         return argument.size() * sizeof(typename T::value_type);
+    else if constexpr (std::is_function_v<T>)
+        return 0;
     else
         return sizeof(T);
 }
