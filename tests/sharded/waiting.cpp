@@ -8,12 +8,18 @@
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/replicated.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/error.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -121,6 +127,66 @@ TEST_CASE("waiting calls: a node or a client without a majority refuses what exc
     c.burst(f[on], 0, queries, 10, 100'000); // The calls that have failed count no more.
     f.await([&] { return c.waiting() == 0; });
     CHECK(c.ended[{}] == 10);
+}
+
+TEST_CASE("waiting calls: those that were cancelled, or whose shard has moved, count no more")
+{
+    namespace asio = boost::asio;
+    member_id const on = GENERATE(0U, 3U);
+    CAPTURE(on);
+    callers c;
+    std::deque<asio::cancellation_signal> signals;
+    fleet f(1);
+    f.options.bytes_waiting_max = mib;
+    f.found(3);
+    f.start(0);
+    f.start(4);
+    f.fill(on, 1);
+    auto const shard = f[on]["a"];
+    std::string const text(20'000, 'x');
+    auto const cancellable = [&] {
+        return asio::bind_cancellation_slot(signals.emplace_back().slot(), c.next());
+    };
+    REQUIRE(!f.add(4));
+    bool is_drained = false;
+    f[1].async_drain(3, [&](error_code ec) { is_drained = !ec; });
+    while (!is_drained || c.started < 200) {
+        REQUIRE(c.started < 20'000);
+        shard.async_query(&usage::total, text, cancellable());
+        shard.async_execute(text, 1, cancellable());
+        for (auto& signal : signals)
+            signal.emit(asio::cancellation_type::terminal);
+        shard.async_query(&usage::total, text, c.next());
+        shard.async_execute(text, 1, c.next());
+        f.machines.run_for(50ms);
+    }
+    f.machines.run_for(15s);
+    CHECK(c.waiting() == 0);
+    CHECK(c.ended[asio::error::operation_aborted] != 0);
+
+    c.ended[{}] = 0;
+    c.burst(f[on], 0, true, 10, 104'000); // They leave no room for one of the earlier calls.
+    f.machines.run_for(5s);
+    CHECK(c.ended[{}] == 10);
+}
+
+TEST_CASE("waiting calls: a shard and its operations outlive their keys, and their node")
+{
+    fleet f;
+    f.found(3);
+    f.machines.add("client", [](world const&) {});
+    auto client = std::make_unique<meters>(f.machines.world_of("client"), f.options_of(0));
+    REQUIRE(!f.error_of(client->async_open()));
+    auto const text = [](char c) { return std::string(100, c); };
+    auto const shard = (*client)[text('k')];
+    auto once = (*client)[text('k')].async_execute_once(text('r'), text('k'), 5);
+    auto query = (*client)[text('k')].async_query(&usage::total, text('k'));
+    CHECK(f.run<long>(std::move(once)).second == 5);
+    CHECK(f.run<long>(shard.async_execute_once(text('r'), text('k'), 5)).second == 5);
+    CHECK(f.run<long>(std::move(query)).second == 5);
+    client.reset();
+    CHECK(f.run<long>(shard.async_execute("a", 1)).first == errc::closed);
+    CHECK(f.run<long>(shard.async_query(&usage::sum)).first == errc::closed);
 }
 
 TEST_CASE("waiting calls: those that wait for the map count with their bytes")

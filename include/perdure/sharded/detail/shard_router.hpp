@@ -148,8 +148,8 @@ public:
                 set_members(*r.client, n);
         }
         auto all = std::exchange(waiting_, {});
-        for (auto& w :
-             all) // Calls that came before the map count as one shard's, and would fill it.
+        // Calls that came before the map count as one shard's, and would fill it.
+        for (auto& w : all)
             if (is_ready(w))
                 w.counted = {};
         for (auto& w : all) {
