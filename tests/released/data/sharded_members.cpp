@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Sharded nodes that have crashed in the middle of a move, and their backup. All is encrypted.
-// The readers restore the backup into a new cluster, and then let the old one finish its moves.
+// Each reader restores the backup into a new cluster, and then the old one finishes its moves.
 
 #include "encryption.hpp"
 #include "ledger_nodes.hpp"
@@ -103,7 +103,9 @@ asio::awaitable<void> crash_in_a_move(asio::io_context& io, std::string director
 asio::awaitable<void> restore(asio::io_context& io, std::string directory)
 {
     std::filesystem::create_directories(directory + "/restored");
-    auto const how = options(directory + "/restored", 7010);
+    // The first nodes of a restored cluster need one release, so each process restores all shards.
+    auto how = options(directory + "/restored", 7010);
+    how.nodes = {{how.self, address_of(how.self, 7010)}};
     perdure::restore_shards(io, how, storage(directory), {.packing = encrypted_packing()});
     ledger_node node(io, how);
     co_await node.async_open();

@@ -46,9 +46,11 @@ inline std::vector<std::byte> encode_share(std::vector<group_number> const& shar
 inline bool has_share(std::vector<group_number> const& share, std::span<std::byte const> mark,
                       std::vector<group_number> copies)
 {
+    std::erase(copies, map_group);
     std::ranges::sort(copies);
-    return std::ranges::includes(copies, share) &&
-           (mark.empty() || std::ranges::equal(mark, encode_share(share)));
+    if (mark.empty() && !share.empty())
+        return copies == share;
+    return std::ranges::includes(copies, share) && std::ranges::equal(mark, encode_share(share));
 }
 
 } // namespace perdure::detail

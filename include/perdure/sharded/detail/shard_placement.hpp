@@ -134,7 +134,8 @@ inline std::uint64_t founding_digest(shard_map first)
 {
     for (auto& n : first.nodes)
         n.address.clear();
-    return hash_key(node_message::encode(first)) | 1U;
+    // perdure 0.8 lets other nodes found the restored shards, so the two must not found together.
+    return hash_key(node_message::encode(first), first.is_restored ? 1U : 0U) | 1U;
 }
 
 } // namespace perdure::detail
