@@ -70,7 +70,7 @@ TEST_CASE("sharded: 32 backups use one set of keys and a few connections, and so
                        return s.second.last != 0 && s.second.age.count() == 0;
                    }) == shards;
         });
-        CHECK(std::filesystem::file_size(runs) == 1);
+        CHECK(std::filesystem::file_size(runs) <= 3); // One, and another in each minute.
         CHECK(connections <= 12); // Nine, unless a slow machine lets some expire.
         REQUIRE(!nodes.run(nodes[1].async_close()).first);
     }
@@ -80,6 +80,6 @@ TEST_CASE("sharded: 32 backups use one set of keys and a few connections, and so
     options.self = 1;
     options.directory = files / "restored";
     CHECK(perdure::restore_shards(io, options, storage).share.size() == shards);
-    CHECK(std::filesystem::file_size(runs) <= 2);
+    CHECK(std::filesystem::file_size(runs) <= 6);
     CHECK(connections - before <= 3);
 }

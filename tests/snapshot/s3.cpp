@@ -586,6 +586,15 @@ TEST_CASE("S3: keys of a credential_process are renewed before they expire", "[s
     offer("c", "tomorrow");
     CHECK(process.at(noon + minutes(119)).access_key == "b");
     CHECK_THROWS_WITH(process.at(noon + minutes(120)), Contains("Expiration must be"));
+    // Keys that never expire may be revoked, and clients share them.
+    offer("d", "");
+    CHECK(process.at(noon + hours(3)).access_key == "d");
+    offer("e", "");
+    process.on_new_client();
+    CHECK(process.at(noon + hours(3) + seconds(59)).access_key == "d");
+    CHECK(process.at(noon + hours(3) + seconds(60)).access_key == "e");
+    offer("f", "");
+    CHECK(process.at(noon + hours(4)).access_key == "e");
     for (auto const& [command, message] : {std::pair("exit 3", "exit code is 3"),
                                            {"echo {", "no JSON"},
                                            {"echo {}", "Version 1"},

@@ -123,6 +123,7 @@ inline s3_options s3_options_from_environment()
  *
  *  A client is cheap. Living clients with equal options share their TLS context, their idle
  *  connections, and the keys of a `credential_process`. The first request makes each of these.
+ *  A new client makes that command run again, but at most once a minute.
  *
  *  Attempts, keys and errors otherwise as its base class; errors of TLS are OpenSSL's.
  *
@@ -335,13 +336,16 @@ private:
     static detail::s3_protocol protocol_of(s3_options o)
     {
         using std::chrono::floor, std::chrono::seconds, std::chrono::system_clock;
-        if (!o.keys && o.access_key.empty() && !o.credential_process.empty())
-            o.keys = [process = detail::shared_by_key<detail::credential_process>(
-                          o.endpoint + '\n' + o.bucket + '\n' + o.credential_process,
-                          o.credential_process, seconds(30))] {
+        if (!o.keys && o.access_key.empty() && !o.credential_process.empty()) {
+            auto const process = detail::shared_by_key<detail::credential_process>(
+                o.endpoint + '\n' + o.bucket + '\n' + o.credential_process, o.credential_process,
+                seconds(30));
+            process->on_new_client();
+            o.keys = [process] {
                 auto const k = process->at(floor<seconds>(system_clock::now()));
                 return s3_keys{k.access_key, k.secret_key, k.session_token};
             };
+        }
         s3_keys const given{o.access_key, o.secret_key, o.session_token};
         if (auto const wrong = wrong_with(o.region, o.keys ? s3_keys{"-", "-"} : given);
             !wrong.empty())

@@ -7,6 +7,7 @@
 #include <perdure/snapshot/detail/objects/command_output.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <chrono>
 #include <cstddef>
@@ -112,13 +113,21 @@ public:
     {
     }
 
+    /// A new client expects new keys, because the old ones may be revoked. It gets them within a
+    /// minute. This does not block.
+    void on_new_client() noexcept { has_new_client_ = true; }
+
     /// Renews the keys in their last five minutes. The old ones serve while that fails.
     /// @throws std::runtime_error if there are no valid keys.
     keys at(std::chrono::sys_seconds now)
     {
         std::scoped_lock const lock(mutex_);
+        if (has_new_client_.exchange(false))
+            renew_at_ = (std::min<std::chrono::sys_seconds>)(renew_at_,
+                                                             asked_at_ + std::chrono::minutes(1));
         if (now < renew_at_ && now < keys_.expires)
             return keys_;
+        asked_at_ = now;
         try {
             keys_ = fetch(now);
         } catch (std::exception const& e) {
@@ -149,7 +158,8 @@ private:
     std::chrono::seconds timeout_;
     std::mutex mutex_;
     keys keys_;
-    std::chrono::sys_seconds renew_at_{};
+    std::chrono::sys_seconds asked_at_{}, renew_at_{};
+    std::atomic<bool> has_new_client_ = false;
 };
 
 /// The `credential_process` of the current profile in AWS's file `config`. Empty if there is none.
