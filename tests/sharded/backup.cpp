@@ -10,7 +10,9 @@
 #include <perdure/metrics.hpp>
 #include <perdure/sharded/detail/backup_survey.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
+#include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/snapshot/object_backend.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/system_error.hpp>
 
@@ -41,7 +43,6 @@ struct backed_fleet {
         : without(std::move(without_backup))
     {
         options.every = every;
-        options.unix_time_ms = [this] { return now(); };
         f.after_construction = [this](world const& w, meters& node) { return backup_of(w, node); };
         f.found(3);
         await_even_leaders();
@@ -60,9 +61,12 @@ struct backed_fleet {
     }
     std::shared_ptr<void> backup_of(world const& w, meters& node) const
     {
-        if (without.contains(node.status().self))
+        auto const self = node.status().self;
+        if (without.contains(self))
             return nullptr;
-        return std::make_shared<perdure::basic_sharded_backup<world>>(w, node, storage(), options);
+        auto own = options;
+        own.unix_time_ms = [this, self] { return now() + (ahead.contains(self) ? 3'600'000 : 0); };
+        return std::make_shared<perdure::basic_sharded_backup<world>>(w, node, storage(), own);
     }
 
     void await_even_leaders()
@@ -98,6 +102,7 @@ struct backed_fleet {
 
     std::shared_ptr<test::object_store> store = std::make_shared<test::object_store>();
     std::set<member_id> without;
+    std::set<member_id> ahead; ///< Their clocks, by an hour.
     perdure::backup_options options;
     fleet f{backed_shards};
 };
@@ -205,12 +210,62 @@ TEST_CASE("sharded backup: commands without times stop a restore to a time among
     restart_all({1, 2, 3});
     b.add_to_all();
     auto const wanted = b.now();
-    b.add_to_all(); // A restarted member knows only from these that the earlier ones are committed.
+    b.add_to_all();
     b.f.machines.run_for(1s);
     restart_all({});
     CHECK_THAT(restored_fleet(b, {.unix_ms = wanted}).refusal, Catch::Contains("does not know"));
     CHECK(restored_fleet(b, {.unix_ms = wanted, .accepts_lag = true}).done[1].lagging.size() == 6);
     CHECK(restored_fleet(b).sum() == 12);
+}
+
+TEST_CASE("sharded backup: a restart of all nodes gives no command a wrong time")
+{
+    bool const was_sent = GENERATE(false, true);
+    backed_fleet b({}, was_sent ? 1s : 10min);
+    b.f.machines.run_for(20s);
+    b.add_to_all(); // Only a later command would store in the logs that these are committed.
+    b.f.machines.run_for(2s);
+    auto const before = b.now();
+    for (member_id id = 1; id <= 3; ++id)
+        b.f.machines.kill(fleet::name(id));
+    b.f.machines.run_for(1min);
+    for (member_id id = 1; id <= 3; ++id)
+        b.f.machines.restart(fleet::name(id));
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    for (member_id id = 1; id <= 3; ++id)
+        b.restart(id);
+    b.f.machines.run_for(11min);
+    if (was_sent)
+        CHECK(restored_fleet(b, {.unix_ms = before}).sum() == 6);
+    else
+        CHECK_THAT(restored_fleet(b, {.unix_ms = before}).refusal,
+                   Catch::Contains("does not know"));
+    CHECK(restored_fleet(b, {.unix_ms = b.now() - 2 * 60'000}).sum() == 12);
+}
+
+TEST_CASE("sharded backup: a clock that was ahead does not spoil later restores")
+{
+    backed_fleet b;
+    b.ahead = {3};
+    SECTION("its node has gone, and the shards have changed")
+    {
+        b.f.machines.run_for(70s);
+        b.f.machines.kill("node3");
+        b.f.machines.run_for(10s);
+        b.add_to_all();
+    }
+    SECTION("it was corrected, and its node leads fewer idle shards")
+    {
+        b.add_to_all();
+        b.f.machines.kill("node2");
+        b.f.machines.run_for(70s);
+        REQUIRE(b.led_by(3).size() > 2);
+        b.restart(2);
+        b.ahead = {};
+    }
+    b.f.machines.run_for(70s);
+    CHECK(restored_fleet(b).sum() == 6);
 }
 
 TEST_CASE("sharded backup: idle shards do not lag, wherever they move, and cost little")
@@ -270,6 +325,17 @@ TEST_CASE("sharded backup: each node restores its share, and refuses another one
         CHECK(start(1, 1) == errc::wrong_member);
         CHECK(start(2, 2) == errc::wrong_member);
     }
+    SECTION("all shards, as perdure 0.8 gave them to the first node")
+    {
+        CHECK(start(1, 1) == errc::wrong_member);
+        f.machines.kill("node1");
+        perdure::simulation::disk_files files(f.machines.disk("node1"));
+        error_code ec;
+        perdure::detail::write_small_file(files, "data", "restored", {}, ec);
+        REQUIRE(!ec);
+        f.machines.restart("node1");
+        CHECK(f.opening(1) == errc::wrong_member);
+    }
     SECTION("a founder that loses its copy founds no empty shard")
     {
         REQUIRE(!start(1, 3));
@@ -283,6 +349,15 @@ TEST_CASE("sharded backup: each node restores its share, and refuses another one
         f.machines.restart("node2");
         CHECK(f.opening(2) == errc::wrong_member);
     }
+}
+
+// Each would take the other for the founder of some shards, and they would found those empty.
+TEST_CASE("sharded backup: a restored node founds nothing with one of perdure 0.8")
+{
+    perdure::detail::shard_map first;
+    first.is_restored = true;
+    auto const of_0_8 = perdure::hash_key(perdure::detail::node_message::encode(first)) | 1U;
+    CHECK(perdure::detail::founding_digest(first) != of_0_8);
 }
 
 TEST_CASE("sharded backup: a long interval is no lag")

@@ -51,10 +51,11 @@ struct outgoing_part {
 
     void add(std::span<std::byte const> record, std::uint64_t unix_ms, bool is_undated)
     {
-        if (groups == 0 && is_undated) // Such records come first, and share one time.
+        if (last_group.count == 0 || last_group.unix_ms != unix_ms) {
+            if (is_undated) // Such records come first, so none joins a group without this mark.
+                begin_group(unix_ms);
             begin_group(unix_ms);
-        if (last_group.count == 0 || last_group.unix_ms != unix_ms)
-            begin_group(unix_ms);
+        }
         byte_writer(bytes).sized_bytes(record);
         store_little(bytes.data() + last_group_at, ++last_group.count);
         ++positions.last;

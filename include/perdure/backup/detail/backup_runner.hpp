@@ -118,6 +118,7 @@ public:
             return who->complete_all(ec);
         loop_.emplace(executor_, true);
         times_.begin(committed(), world_.now(), options_.unix_time_ms());
+        times_.doubt(log()->last_inherited());
         undated_since_ = world_.now();
         state_->source().after_batches([weak = this->weak_from_this()] {
             auto const self = weak.lock();
@@ -314,6 +315,13 @@ private:
 
     void note_commit(position at)
     {
+        // After a restart, the first leader commits entries that may have been acknowledged long ago.
+        if (auto const* const l = has_seen_leader_ ? nullptr : log()) {
+            bool const follows = l->follows(world_.now_with_suspend());
+            has_seen_leader_ = follows || l->leads(world_.now_with_suspend());
+            if (!follows)
+                times_.doubt(l->last_inherited());
+        }
         if (at > times_.last())
             times_.committed(at, world_.now(), options_.unix_time_ms());
     }
@@ -831,6 +839,7 @@ private:
     std::optional<attached<bool>> loop_; ///< Shows whether the loop still exists.
     background_alarm next_attempt_{world_};
     commit_times times_;
+    bool has_seen_leader_ = false;
     std::shared_ptr<term> term_; ///< Null between two terms.
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.
     time_point retry_at_ = (time_point::min)(), snapshot_at_ = (time_point::min)();

@@ -32,9 +32,12 @@ public:
     void begin(position last, time_point now, std::uint64_t unix_ms)
     {
         runs_.assign(1, {last, unix_ms, now});
+        last_undated_ = last;
     }
+    /// The records up to here may have been committed long before this process sees that.
+    void doubt(position last) noexcept { last_undated_ = (std::max)(last_undated_, last); }
     position last() const noexcept { return runs_.back().last; }
-    bool is_undated(position at) const noexcept { return at <= runs_.front().last; }
+    bool is_undated(position at) const noexcept { return at <= last_undated_; }
 
     /// @param at  after last()
     void committed(position at, time_point now, std::uint64_t unix_ms)
@@ -73,6 +76,7 @@ private:
     }
 
     std::vector<run> runs_ = std::vector<run>(1);
+    position last_undated_ = 0;
 };
 
 } // namespace perdure::detail

@@ -136,19 +136,22 @@ private:
         for (auto const& r : s.ranges)
             if (r.history == history)
                 s.end = r;
-        s.reached_ms = s.end.last_unix_ms;
+        watermark latest; // By position first, because a clock may have been ahead.
         for (auto at = claims_.lower_bound(n); at != claims_.end() && at->first == n; ++at) {
             auto const& w = at->second.mark;
             if (std::ranges::count(histories[history], backup_names::group_owner({w.group, 0}),
                                    &stored_object::name) == 0)
                 continue;
-            newest_ms_ = (std::max)(newest_ms_, w.unix_ms);
             every_ms_ = (std::max)(every_ms_, at->second.every_ms);
-            if (w.last <= s.end.last)
-                s.reached_ms = (std::max)(s.reached_ms, w.unix_ms);
-            else
+            if (w.last > s.end.last) {
                 s.has_lost_end = true;
+                newest_ms_ = (std::max)(newest_ms_, w.unix_ms);
+            } else if (std::pair(w.last, w.unix_ms) > std::pair(latest.last, latest.unix_ms)) {
+                latest = w;
+            }
         }
+        newest_ms_ = (std::max)(newest_ms_, latest.unix_ms);
+        s.reached_ms = (std::max)(s.end.last_unix_ms, latest.unix_ms);
         return s;
     }
 

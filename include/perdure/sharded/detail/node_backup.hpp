@@ -152,7 +152,8 @@ private:
         } catch (...) {
             return on_failure(code_of(std::current_exception(), errc::unavailable));
         }
-        apart_.file_job([to = writer_, all](any_files&, error_code& ec) { to->write(all, ec); },
+        apart_.file_job([to = writer_, all, now_ms = options_.unix_time_ms()](
+                            any_files&, error_code& ec) { to->write(all, now_ms, ec); },
                         on_loop([this, shards = all.shards, began = world_.now()](error_code ec) {
                             if (ec)
                                 return on_failure(ec);

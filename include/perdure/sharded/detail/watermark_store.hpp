@@ -90,7 +90,8 @@ public:
     bool leave() { return own_->leave(); }
 
     /// The watermarks of other shards stay, because their new leaders may not have written yet.
-    void write(watermarks fresh, error_code& ec)
+    /// Those after `now_ms` go, because the clock was wrong then.
+    void write(watermarks fresh, std::uint64_t now_ms, error_code& ec)
     {
         if (auto const index = std::move(index_)) {
             enter(*index, ec);
@@ -99,6 +100,8 @@ public:
         }
         if (ec)
             return;
+        std::erase_if(stored_.shards,
+                      [now_ms](auto const& w) { return w.second.unix_ms > now_ms; });
         fresh.shards.merge(stored_.shards);
         stored_ = std::move(fresh);
         auto const name = std::string(object_prefix) + std::to_string(++number_);

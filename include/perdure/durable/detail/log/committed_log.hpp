@@ -59,6 +59,8 @@ public:
     /// A reader returns no entries while it waits for the disk. `wake` is called on the loop afterwards.
     virtual std::shared_ptr<committed_reader> follow(position from,
                                                      shared_function<void()> wake) = 0;
+    /// Earlier leaders may have committed the entries up to here, without this member's knowledge.
+    virtual position last_inherited() const { return 0; }
 
 protected:
     ~committed_log() = default;

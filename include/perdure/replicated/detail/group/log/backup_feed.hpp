@@ -76,6 +76,10 @@ public:
         readers_.push_back(made);
         return made;
     }
+    position last_inherited() const override
+    {
+        return replica_->lead().leading() ? replica_->lead().inherited() : replica_->log().length();
+    }
 
     /// Call it before the replica hears of a snapshot, because it then drops entries.
     void keep_unread()
