@@ -253,6 +253,21 @@ TEST_CASE("sharded: the log stays below twice the states plus 256 MiB")
     CHECK(f.written < 14'000 * row_fleet::row_bytes * 3 / 2);
 }
 
+TEST_CASE("sharded: the records that closes leave in the log count towards its share")
+{
+    constexpr std::uint64_t capacity = 32U << 20;
+    row_fleet f(2, 4, capacity);
+    for (int run = 0; run != 20; ++run) {
+        f.begin(48, 16);
+        f.finish();
+        REQUIRE(!f.error_of(f[1].async_close()));
+        f.machines.restart("node1");
+        f.settle();
+    }
+    CHECK(f.log_peak < capacity / 2);
+    CHECK(f.sum(1) == 16);
+}
+
 TEST_CASE("sharded: a node runs on three times its states plus 16 MiB")
 {
     auto const shards = GENERATE(1U, 16U);
