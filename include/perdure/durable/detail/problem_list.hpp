@@ -112,8 +112,8 @@ inline health_problem keys_problem(double needed, command_key const& limits)
  *
  * Invariants:
  * 1. No two problems have the same kind and member.
- * 2. A problem keeps its first cause and its time until it ends. Only a backup's problem takes a
- *    later cause, if that needs another remedy.
+ * 2. A problem keeps its first cause and its time until it ends. Only that of a backup or a
+ *    snapshot takes a later cause, if that needs another remedy.
  */
 class problem_list {
 public:
@@ -135,8 +135,10 @@ public:
             bool const says_more = known && p.kind == problem_kind::snapshot_failed &&
                                    explanation_of(known->cause).empty() &&
                                    !explanation_of(p.cause).empty();
+            bool const has_several_remedies =
+                p.kind == problem_kind::backup_failed || p.kind == problem_kind::snapshot_failed;
             if (known && known->cause && !says_more &&
-                (p.kind != problem_kind::backup_failed || !p.cause || p.remedy == known->remedy))
+                (!has_several_remedies || !p.cause || p.remedy == known->remedy))
                 p = *known;
             if (known)
                 p.lasted = known->lasted + passed;
