@@ -91,7 +91,7 @@ public:
     /// Whether a copy opens or closes, or files are being deleted.
     bool is_busy() const
     {
-        return is_deleting_log_ || std::ranges::any_of(all_, [](auto const& c) {
+        return is_deleting_log_ || is_sweeping_ || std::ranges::any_of(all_, [](auto const& c) {
                    return c.second.at == phase::opening || c.second.at == phase::busy;
                });
     }
@@ -159,6 +159,8 @@ public:
         }
         if (has_unused_records_ && !is_busy())
             free_log();
+        if (sweep_at_ && world_.now() >= *sweep_at_ && !is_busy())
+            sweep();
     }
 
     std::vector<copy_report> reports() const
@@ -376,10 +378,28 @@ private:
         world_.apart().file_job(
             [path = options_.directory, name = std::move(name),
              unique = world_.entropy()](any_files& files, error_code& ec) {
-                node_directory::remove(files, path, name, unique, ec);
+                return node_directory::remove(files, path, name, unique, ec);
             },
-            on_loop([this, then](error_code ec) {
+            on_loop([this, then](error_code ec, bool has_remains) {
+                if (ec || has_remains)
+                    sweep_at_ = world_.now() + retry_interval;
                 then(ec);
+                wake_();
+            }));
+    }
+
+    void sweep()
+    {
+        sweep_at_.reset();
+        is_sweeping_ = true;
+        world_.apart().file_job(
+            [path = options_.directory](any_files& files, error_code& ec) {
+                node_directory::remove_remains(files, path, ec);
+            },
+            on_loop([this](error_code ec) {
+                is_sweeping_ = false;
+                if (ec)
+                    sweep_at_ = world_.now() + retry_interval;
                 wake_();
             }));
     }
@@ -411,8 +431,9 @@ private:
     std::shared_ptr<shared_log> log_;
     std::map<group_number, shard_copy> all_;
     std::weak_ptr<copy_observer> observer_;
-    bool has_unused_records_ = true; ///< A crash may have followed a deletion.
-    bool is_deleting_log_ = false, is_abandoned_ = false;
+    bool has_unused_records_ = true;     ///< A crash may have followed a deletion.
+    std::optional<time_point> sweep_at_; ///< A deletion has left files.
+    bool is_deleting_log_ = false, is_sweeping_ = false, is_abandoned_ = false;
 };
 
 } // namespace perdure::detail

@@ -89,18 +89,30 @@ struct node_directory {
 
     /// Removes a directory with all its files. After a crash it is whole, or an opening removes the rest.
     /// @param unique  keeps it apart from the remains of earlier removals
-    static void remove(any_files& files, std::string const& path, std::string const& name,
+    /// @returns whether files may be left for remove_remains().
+    static bool remove(any_files& files, std::string const& path, std::string const& name,
                        std::uint64_t unique, error_code& ec)
     {
         auto const removed = path + '/' + std::string(removed_prefix) + std::to_string(unique);
         files.rename(path + '/' + name, removed, rename_mode::replace, ec);
-        if (ec == boost::system::errc::no_such_file_or_directory)
-            return ec.clear();
+        if (ec == boost::system::errc::no_such_file_or_directory) {
+            ec.clear();
+            return false;
+        }
         if (!ec)
             files.sync_directory(path, ec);
-        error_code ignored;
+        auto failed = ec;
         if (!ec)
-            remove_tree(files, removed, ignored);
+            remove_tree(files, removed, failed);
+        return failed.failed();
+    }
+    /// Completes the removals that have failed.
+    static void remove_remains(any_files& files, std::string const& path, error_code& ec)
+    {
+        files.sync_directory(path, ec);
+        for (auto const& e : ec ? std::vector<directory_entry>() : files.list(path, ec))
+            if (!ec && e.name.starts_with(removed_prefix))
+                remove_tree(files, path + '/' + e.name, ec);
     }
 
 private:
