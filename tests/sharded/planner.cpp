@@ -157,6 +157,7 @@ TEST_CASE("sharded planner: a stopped copy counts against its node only if its s
     CHECK(std::ranges::count_if(map.nodes, &detail::mapped_node::is_away) ==
           (stopped == 1 ? 1 : 0));
     CHECK(map.stopped == (stopped == 3 ? node_ids{2} : node_ids()));
+    CHECK(map.shards[2].lagging == (stopped == 2 ? node_ids{1, 2} : node_ids()));
 }
 
 TEST_CASE("sharded planner: a map of 0.8.0 keeps its places until an operator asks")

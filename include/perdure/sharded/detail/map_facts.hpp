@@ -55,7 +55,8 @@ inline void note_groups(shard_map& map, node_reports const& reports)
 }
 
 /// A stopped copy counts against its node only if the shard works without it. Otherwise the cause is
-/// more likely a command, which would stop any node.
+/// more likely a command, which would stop any node. If some copy works then, the stopped ones count
+/// as lagging, because they may still vote, and nothing else would show them.
 inline void note_stopped_copies(shard_map& map, node_reports const& reports)
 {
     std::map<group_number, node_ids> stopped_on;
@@ -67,16 +68,18 @@ inline void note_stopped_copies(shard_map& map, node_reports const& reports)
         }
     map.stopped.clear();
     for (auto const& [group, ids] : stopped_on) {
-        auto const* const g = map.group(group);
+        auto* const g = map.group(group);
         if (!g)
             continue;
         auto const working = static_cast<std::size_t>(std::ranges::count_if(
             g->voters, [&](member_id id) { return reports.of(id) && !has_node(ids, id); }));
         if (working == 0 && group != map_group)
             map.stopped.push_back(group);
-        if (2 * working > g->voters.size())
-            for (auto const id : ids)
+        for (auto const id : ids)
+            if (2 * working > g->voters.size())
                 map.node(id)->facts.problems |= bit_of(problem_kind::stopped);
+            else if (working != 0 && has_node(g->voters, id))
+                insert_node(g->lagging, id);
     }
 }
 
