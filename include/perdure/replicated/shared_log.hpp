@@ -90,7 +90,7 @@ private:
         return log.state_.options.packing.encryption;
     }
 
-    friend detail::shared_log_state& state_of(shared_log& log) noexcept { return log.state_; }
+    friend detail::shared_log_state& log_state_of(shared_log& log) noexcept { return log.state_; }
 
     detail::shared_log_state state_;
 };

@@ -116,7 +116,7 @@ public:
     {
         auto budget =
             std::make_shared<memory_budget>(static_cast<std::size_t>(volume().memory_max()));
-        state_of(*log_).on_volume = [budget](volume const& v) {
+        log_state_of(*log_).on_volume = [budget](volume const& v) {
             memory_share::set_limit(*budget, static_cast<std::size_t>(v.memory_max()));
         };
         return budget;
