@@ -106,7 +106,7 @@ std::vector<row> grow(member_id count, std::vector<std::uint64_t> const& sizes)
         goal = megabytes * 1'000'000 / value_bytes;
         while (sent != std::min(goal, ended + in_flight))
             send();
-        while (ended != goal) {
+        while (ended != goal) { // NOLINT(bugprone-infinite-loop): the handlers count
             machines.run_for(20ms);
             auto const& disk = machines.disk("1");
             std::uint64_t log = 0;

@@ -135,7 +135,8 @@ struct restored_fleet {
     }
     long sum()
     {
-        REQUIRE(refusal == "");
+        CAPTURE(refusal);
+        REQUIRE(refusal.empty());
         return f.sum(1);
     }
 
@@ -240,7 +241,7 @@ TEST_CASE("sharded backup: a restart of all nodes gives no command a wrong time"
     else
         CHECK_THAT(restored_fleet(b, {.unix_ms = before}).refusal,
                    Catch::Contains("does not know"));
-    CHECK(restored_fleet(b, {.unix_ms = b.now() - 2 * 60'000}).sum() == 12);
+    CHECK(restored_fleet(b, {.unix_ms = b.now() - 120'000}).sum() == 12);
 }
 
 TEST_CASE("sharded backup: a clock that was ahead does not spoil later restores")
@@ -275,7 +276,8 @@ TEST_CASE("sharded backup: idle shards do not lag, wherever they move, and cost 
     auto const writes = b.store->version;
     auto const objects = b.store->objects.size();
     b.f.machines.run_for(5min);
-    CHECK(b.store->version - writes <= 3 * 5 * 3); // The object, and two changes of its catalogue.
+    CHECK(b.store->version - writes <=
+          3ULL * 5 * 3); // The object, and two changes of its catalogue.
     CHECK(b.store->objects.size() == objects);
 
     b.f.start(4);

@@ -210,7 +210,7 @@ TEST_CASE("sharded placement: with any zones and weights, it is as even as they 
 {
     for (std::uint32_t seed = 1; seed <= 300; ++seed) {
         CAPTURE(seed);
-        std::minstd_rand random(seed * 7919);
+        std::minstd_rand random(seed * 7919UL);
         std::size_t const copies = 1 + random() % 5, zones = 1 + random() % 6;
         std::vector<node_ids> shards(1 + random() % 12);
         for (int change = 0; change != 3; ++change) {

@@ -240,7 +240,7 @@ TEST_CASE("sharded: the writes grow with the data, whatever the memory budget")
     row_fleet f(1, 64, 128U << 20);
     f.begin(1000, 1000);
     f.finish();
-    CHECK(f.written < 3 * 1000 * row_fleet::row_bytes);
+    CHECK(f.written < 3ULL * 1000 * row_fleet::row_bytes);
     CHECK(f.sum(1) == 1000);
 }
 
@@ -249,7 +249,7 @@ TEST_CASE("sharded: the log stays below twice the states plus 256 MiB")
     row_fleet f(1, 16, std::uint64_t{1} << 40);
     f.begin(14'000, 400);
     f.finish();
-    CHECK(f.log_peak < 2 * 400 * row_fleet::row_bytes + (256U << 20));
+    CHECK(f.log_peak < 2ULL * 400 * row_fleet::row_bytes + (256U << 20));
     CHECK(f.written < 14'000 * row_fleet::row_bytes * 3 / 2);
 }
 
@@ -273,7 +273,7 @@ TEST_CASE("sharded: a node runs on three times its states plus 16 MiB")
     auto const shards = GENERATE(1U, 16U);
     auto const nodes = GENERATE(1U, 3U);
     CAPTURE(shards, nodes);
-    row_fleet f(nodes, shards, 3 * 400 * row_fleet::row_bytes + (16U << 20));
+    row_fleet f(nodes, shards, 3ULL * 400 * row_fleet::row_bytes + (16U << 20));
     f.begin(1600, 400);
     f.finish();
     f.machines.restart("node1");

@@ -181,9 +181,11 @@ TEST_CASE("waiting calls: a shard and its operations outlive their keys, and the
     auto const shard = (*client)[text('k')];
     auto once = (*client)[text('k')].async_execute_once(text('r'), text('k'), 5);
     auto query = (*client)[text('k')].async_query(&usage::total, text('k'));
-    CHECK(f.run<long>(std::move(once)).second == 5);
+    auto const first = f.run<long>(std::move(once));
+    CHECK(first.second == 5);
     CHECK(f.run<long>(shard.async_execute_once(text('r'), text('k'), 5)).second == 5);
-    CHECK(f.run<long>(std::move(query)).second == 5);
+    auto const total = f.run<long>(std::move(query));
+    CHECK(total.second == 5);
     client.reset();
     CHECK(f.run<long>(shard.async_execute("a", 1)).first == errc::closed);
     CHECK(f.run<long>(shard.async_query(&usage::sum)).first == errc::closed);

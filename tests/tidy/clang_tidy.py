@@ -23,6 +23,7 @@ from typing import NamedTuple
 # Clang takes the libraries of the system, not those of conda-forge.
 FLAGS = ["--no-default-config", "-std=c++23", "-Wreserved-identifier", "-Iinclude", "-Itests", "-I.", "-Ibenchmarks",
          "-DPERDURE_SEPARATE_COMPILATION", '-DPERDURE_TEST_DATA=""', "-DCATCH_CONFIG_FAST_COMPILE",
+         '-DPERDURE_CTL=""', '-DPERDURE_INSPECT=""',
          "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME", "-DBOOST_ASIO_SEPARATE_COMPILATION"]
 LINUX = [f"--target={os.uname().machine}-linux-gnu", "--sysroot=/", "-isystem/usr/include/postgresql"]
 REPLACED_HEADERS = {
