@@ -521,7 +521,8 @@ TEST_CASE("replicated: handing over delays commands by one round trip", "[replic
         g.at(1).async_hand_over(2, [](error_code ec) { CHECK(!ec); });
         auto const delayed = longest();
         CHECK(g.leader() == 2);
-        CHECK(delayed < std::max(before, longest()) + 2100us);
+        // Depending on the moment, the old leader's own commands take a second one.
+        CHECK(delayed < std::max(before, longest()) + (at == 1 ? 4100us : 2100us));
         REQUIRE(!g.error_of(g.at(2).async_hand_over(1)));
         g.machines.run_for(1s);
     }
