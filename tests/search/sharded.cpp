@@ -17,6 +17,7 @@
 #include <memory>
 #include <ostream>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <system_error>
 #include <tuple>
@@ -55,7 +56,13 @@ struct one_cell {
 
 struct shard_of_cells {
     std::map<std::uint32_t, std::uint64_t> values;
-    std::uint64_t apply(exchange const& r) { return std::exchange(values[r.key], r.value); }
+    std::uint64_t apply(exchange const& r)
+    {
+        auto const old = std::exchange(values[r.key], r.value);
+        if (r.value == 0)
+            throw std::domain_error("a bad value");
+        return old;
+    }
     std::uint64_t at(std::uint32_t key) const { return values.contains(key) ? values.at(key) : 0; }
     void serialize(auto& archive, unsigned) { archive& values; }
 
@@ -102,6 +109,7 @@ public:
     {
         draw(r, options_);
         has_zones_ = r.has("zones");
+        has_throws_ = r.has("throws", 0.5);
         has_shortages_ = r.drew("fill_disk") || r.drew("no_descriptors");
         options_.storage.wall_clock = [this] { return cluster_.unix_time(); };
         for (member_id id = 0; id <= nodes_max; ++id)
@@ -130,12 +138,10 @@ public:
                     n.object->async_set_weight(id, weight, n.host.handler("a weight"));
             });
         });
-        cluster_.fault("close", 2, [this](random_stream& random) { close(any(random)); });
-        cluster_.fault("lose_disk", 2,
-                       [this](random_stream& random) { lose_disk(nodes_[some_id(random)]); });
-        cluster_.process_faults(hosts_);
-        cluster_.network_faults(hosts_);
-        cluster_.shortages(hosts_);
+        if (has_throws_) // Several faults at once may leave a skip to the operator.
+            cluster_.work("throws", 3, [this](random_stream& random) { send_bad(random); });
+        else
+            add_faults();
         cluster_.play(40, 20s, [this] { check_copies(); });
         has_callers_ = false;
 
@@ -194,6 +200,38 @@ private:
     }
 
     // -- actions
+
+    void add_faults()
+    {
+        cluster_.fault("close", 2, [this](random_stream& random) { close(any(random)); });
+        cluster_.fault("lose_disk", 2,
+                       [this](random_stream& random) { lose_disk(nodes_[some_id(random)]); });
+        cluster_.process_faults(hosts_);
+        cluster_.network_faults(hosts_);
+        cluster_.shortages(hosts_);
+    }
+
+    /// A node takes commands that throw, and is drained or killed among them. None has an effect.
+    void send_bad(random_stream& random)
+    {
+        auto& n = nodes_[some_id(random)];
+        bool const kills = options_.copies == 3 && has_settled_ && random.chance(0.5);
+        note("  on ", n.host.name, kills ? ", which is killed" : ", which is drained");
+        n.host.post([&n, kills, key = static_cast<std::uint32_t>(random.below(keys))] {
+            for (int i = 0; i != 20 && n.object; ++i)
+                (*n.object)[key].async_execute(exchange{key, 0}, [](error_code ec, std::uint64_t) {
+                    require(ec.failed(), "a command that throws succeeds");
+                    if (ec == errc::apply_threw)
+                        reached("throws");
+                });
+            if (n.object && !kills)
+                n.object->async_drain(n.id, n.host.handler("a drain"));
+        });
+        cluster_.simulator().run_for(cluster::span(random, 50ms));
+        if (kills)
+            n.host.restart();
+        cluster_.simulator().run_for(5s);
+    }
 
     void call(node& n, exchange const& r, std::function<void(error_code)> done)
     {
@@ -334,6 +372,7 @@ private:
                std::ranges::all_of(s.shards, [](auto const& g) { return g.lagging.empty(); }) &&
                std::ranges::all_of(s.problems, [](auto const& p) {
                    return p.kind == perdure::problem_kind::not_a_member ||
+                          p.kind == perdure::problem_kind::skips_unconfirmed ||
                           p.kind == perdure::problem_kind::unsafe_founder;
                });
     }
@@ -375,6 +414,7 @@ private:
     std::map<std::uint64_t, std::uint64_t> results_; ///< By the idempotency key.
     std::uint64_t last_value_ = 0, identity_ = 0;
     bool has_zones_ = false, has_callers_ = true, has_settled_ = false, has_lost_disk_ = false;
+    bool has_throws_ = false;
     bool has_shortages_ = false;
     cluster cluster_;
 };
