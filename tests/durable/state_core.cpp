@@ -53,9 +53,9 @@ struct recorded_core : state_core {
 
     std::string effects()
     {
-        static constexpr std::array names{"",         "apply",    "reject",  "drop",
-                                          "complete", "read",     "flushed", "barrier",
-                                          "changed",  "may_save", "yield",   "close"};
+        static constexpr std::array names{"",      "apply",   "reject",  "drop",    "complete",
+                                          "read",  "flushed", "barrier", "changed", "may_save",
+                                          "yield", "close",   "offer"};
         std::string all;
         for (auto e = step(); e.what != effect::none; e = step()) {
             all += std::string(all.empty() ? "" : " ") + names.at(static_cast<std::size_t>(e.what));
@@ -68,6 +68,11 @@ struct recorded_core : state_core {
                 if (decision().at == fails_at)
                     fail(errc::apply_threw);
             }
+            if (e.what == effect::offer && lends) {
+                offered = 0;
+                for_offered([this](auto const& batch) { return (offered += batch.size()) != 0; });
+                lend();
+            }
             if (e.what >= effect::apply && e.what <= effect::complete)
                 REQUIRE(request().number == ++completed);
             reads_run += e.what == effect::read;
@@ -78,6 +83,8 @@ struct recorded_core : state_core {
 
     position committed = 0, pauses_at = 0, fails_at = 0;
     std::uint64_t completed = 0, reads_run = 0;
+    bool lends = false;
+    std::size_t offered = 0; ///< The commands of the last offer.
 };
 
 } // namespace
@@ -129,6 +136,57 @@ TEST_CASE("state core: a pause keeps all inputs in order, and they drain a batch
     c.on_turn();
     CHECK(c.effects() == "barrier apply apply changed may_save");
     CHECK(c.backlog() == 0);
+}
+
+TEST_CASE("state core: a read that waits behind a command that halts the state fails", "[durable]")
+{
+    recorded_core c;
+    c.request_command();
+    c.pause();
+    CHECK(c.commit(1).empty());
+    CHECK(!c.read(1));
+    c.on_read_index(1, {});
+    c.resume();
+    c.halt(errc::unsupported_version);
+    c.on_turn();
+    CHECK(c.effects() == "drop! yield");
+    c.on_turn();
+    CHECK(c.effects() == "read!");
+}
+
+TEST_CASE("state core: nothing sees a lent state, and a run ends at a barrier", "[durable]")
+{
+    recorded_core c;
+    c.begin_offers();
+    c.lends = true;
+    for (int i = 0; i != 5; ++i)
+        c.request_command();
+    CHECK(c.commit(1) == "offer");
+    CHECK(c.commit(1).empty());
+    CHECK(!c.read(1));
+    c.on_read_index(1, {});
+    CHECK(c.commit(2).empty());
+    c.on_barrier();
+    CHECK(c.commit(1).empty());
+    CHECK(!c.may_save());
+
+    c.on_returned(1);
+    CHECK(c.effects() == "apply offer changed");
+    CHECK(c.offered == 3);
+
+    SECTION("the read waits for the whole run, which the state already has")
+    {
+        c.on_returned(3);
+        CHECK(c.effects() == "apply apply apply read barrier offer changed");
+        CHECK(c.offered == 1);
+    }
+    SECTION("after a recall, the loop applies the rest")
+    {
+        c.on_returned(2);
+        c.hurry(true);
+        CHECK(c.effects() == "apply apply apply read barrier apply changed may_save");
+        CHECK(c.backlog() == 0);
+    }
 }
 
 TEST_CASE("state core: nothing is applied or saved after a failure", "[durable]")

@@ -83,6 +83,7 @@ void draw(run const& r, perdure::sharded_options& o)
     r.draw("patience", o.patience, {2s});
     r.draw("replace_after", o.replace_after, {1s, 4s}, 2);
     r.draw("adds_itself", o.adds_itself, {true});
+    r.draw("threads", o.threads, {2, 3}, 2);
     r.draw("moves_max", o.moves_max, {1, 8});
     r.draw("move_bytes_per_second", o.move_bytes_per_second, {32'768});
     r.draw("bytes_waiting_max", o.bytes_waiting_max, {20'000});
@@ -188,6 +189,8 @@ private:
             o.nodes.push_back(place(id));
         if (o.memory)
             o.memory = std::make_shared<perdure::memory_budget>(32768);
+        if (++starts_ % 4 == 0) // A restart may change it.
+            o.threads = 1;
         n.object = nullptr;
         auto made = std::make_shared<store>(n.host.world(), std::move(o));
         made->async_open(n.host.handler("opening", [this, &n, object = made.get()](error_code ec) {
@@ -412,7 +415,7 @@ private:
     simulation::history<exchange, std::uint64_t> history_{
         [this] { return cluster_.simulator().now(); }};
     std::map<std::uint64_t, std::uint64_t> results_; ///< By the idempotency key.
-    std::uint64_t last_value_ = 0, identity_ = 0;
+    std::uint64_t last_value_ = 0, identity_ = 0, starts_ = 0;
     bool has_zones_ = false, has_callers_ = true, has_settled_ = false, has_lost_disk_ = false;
     bool has_throws_ = false;
     bool has_shortages_ = false;

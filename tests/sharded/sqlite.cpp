@@ -44,6 +44,7 @@ TEST_CASE("sharded: SQLite states move with their rows and their idempotency key
     sharded_tests::local_nodes<visits, std::string> nodes(io, 3);
     nodes.options.copies = GENERATE(1U, 3U);
     CAPTURE(nodes.options.copies);
+    nodes.options.threads = nodes.options.copies; // It must make no difference.
     nodes.options.network.security = perdure::secret(secret.string());
     nodes.options.storage.snapshot_every_bytes = 1000; // So a move sends the files.
     nodes.options.consensus.bytes_kept = 500;

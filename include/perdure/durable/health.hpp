@@ -34,6 +34,7 @@ enum class problem_kind : std::uint8_t {
     member_differs,       ///< A command had another result on another member.
     not_a_member,         ///< The group has removed this member, or has not added it yet.
     /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
+    /// Or a shard has waited so long for one of sharded_options::threads.
     database_stalled,
     keys_run_out, ///< The table of idempotency keys is full, or will fill at the present rate.
     /// A backup has lost history for lack of space, and has less than backup_options::keep_for.

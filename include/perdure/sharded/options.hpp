@@ -102,6 +102,16 @@ struct sharded_options {
     /// If true, a node that the cluster does not have adds itself, with its entry in `nodes`. A
     /// drained one stays out until its next start, and then returns without its old copies.
     bool adds_itself = false;
+
+    /** The threads that apply the commands of this node's shards, from 1 to 256. With 1, the node's
+     *  executor does that itself. With more, the copies are divided among that many threads beside
+     *  it, so `apply` must not share unguarded data with other shards or with your handlers.
+     *  Queries, consensus, the network and the log stay on the executor. A restart may change it.
+     *  It has no effect on a client, or on a database_state, which always applies beside the executor.
+     *
+     *  Too high: the threads take cores from the executor. Too low: a slow `apply` limits the node.
+     */
+    std::uint32_t threads = 1;
 };
 
 } // namespace perdure

@@ -13,6 +13,7 @@
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/command_shapes.hpp>
+#include <perdure/durable/detail/commands/key_usage.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/commands/result_sums.hpp>
 #include <perdure/durable/detail/commands/skip_record.hpp>
@@ -52,6 +53,9 @@ namespace perdure::detail {
  *  A snapshot in slices may hold effects of later records. So it is loaded beside the visible
  *  state, and replaces that state once these records are applied.
  *
+ *  While the state is lent, another thread calls apply_lent(). The owner then sees the position and
+ *  the counts as of lend(), and must not touch the rest.
+ *
  * Invariants:
  *   1. a client's command is remembered only if it is new;
  *   2. a loaded state becomes visible when it is whole, and not before;
@@ -65,13 +69,16 @@ public:
     {
     }
 
-    any_state const& value() const noexcept { return *value_; }
-    any_state& value() noexcept { return *value_; }
-    position reached() const noexcept { return reached_; } ///< The last record that was applied.
+    any_state const& value() const noexcept { return *owned(value_); }
+    any_state& value() noexcept { return *owned(value_); }
+    /// The last record that was applied.
+    position reached() const noexcept { return lent_ ? lent_->reached : reached_; }
     /// The last one that value() holds.
-    position shown() const noexcept { return coming_ ? shown_ : reached_; }
-    client_sessions const& sessions() const noexcept { return sessions_; }
-    command_shapes& shapes() noexcept { return shapes_; }
+    position shown() const noexcept { return coming_ ? shown_ : reached(); }
+    client_sessions const& sessions() const noexcept { return owned(sessions_); }
+    std::size_t clients() const noexcept { return lent_ ? lent_->clients : sessions_.size(); }
+    key_usage keys() const { return lent_ ? lent_->keys : sessions_.keys().usage(); }
+    command_shapes& shapes() noexcept { return owned(shapes_); }
     /// Whether a client's command is new, so that it must be logged.
     bool accepts(client_command const& c) const
     {
@@ -85,9 +92,11 @@ public:
     /// A hint that this command, which has a key, will be applied soon.
     void expect(any_command const& command)
     {
-        sessions_.keys().prefetch(key_of(command, command.key));
+        if (!lent_)
+            sessions_.keys().prefetch(key_of(command, command.key));
     }
-    bool broken() const noexcept { return broken_; }
+    /// False while it is lent, as at lend().
+    bool broken() const noexcept { return !lent_ && broken_; }
     std::exception_ptr const& thrown() const noexcept
     {
         return thrown_;
@@ -95,11 +104,50 @@ public:
 
     result_sums& results() noexcept { return results_; }
 
+    // -- another thread
+
+    bool is_lent() const noexcept { return lent_.has_value(); }
+    /// Whether the next records may go to another thread, as far as accepts_lent() allows.
+    bool may_lend() const noexcept
+    {
+        return !broken() && whole() && !is_before_skip() &&
+               sessions().refused().by_client().empty();
+    }
+    /// Skips, and the checks of a replay, change facts that the owner must see at once.
+    bool accepts_lent(position at, std::span<std::byte const> record) const
+    {
+        return !will_skip(at) && !skip_record_of(record) && !results_.is_checked(at);
+    }
+    void lend()
+    {
+        BOOST_ASSERT(may_lend());
+        lent_ = {reached_, clients(), keys()};
+        results_.freeze(true);
+    }
+    void take_back() noexcept
+    {
+        lent_.reset();
+        results_.freeze(false);
+    }
+    /// apply_record() on the other thread, or skip() for an empty record. Returns false if no
+    /// further record may follow.
+    bool apply_lent(any_command& command, position at, std::span<std::byte const> bytes,
+                    error_code& ec, char const*& reason, error_code& refused)
+    {
+        thrown_ = nullptr;
+        is_skipped_ = false;
+        bytes.empty() ? skip(at) : apply_record(command, at, bytes, ec, reason, refused);
+        return !refused && !broken_;
+    }
+
     // -- skips
 
+    /// See client_sessions::unconfirmed.
+    auto const& unconfirmed_skips() const noexcept { return sessions_.unconfirmed(); }
     /// After a skip, its command fails without an effect. Returns whether that is news.
     bool look_ahead(skip_record const& r)
     {
+        BOOST_ASSERT(!lent_);
         if (r.what == skip_record::step::claim && !will_skip(r.at))
             claims_.insert(r.at);
         return r.what == skip_record::step::skip && skips_.insert(r.at).second;
@@ -173,7 +221,7 @@ public:
     /// Loads a snapshot's contents, which end before `next`.
     void load(durable_image image, position next)
     {
-        shapes_.record_again();
+        shapes().record_again();
         shown_ = shown();
         coming_ = std::move(image.loaded);
         sessions_ = std::move(image.sessions);
@@ -288,8 +336,9 @@ public:
                 return refuse_results(*d, reason, refused);
             results_.suspect(*d);
         }
-        auto* const watch =
-            command.archives ? shapes_.begin(at, bytes, command.is_proposed) : nullptr;
+        auto* const watch = command.archives
+                                ? shapes_.begin(at, bytes, command.is_proposed || command.stands_in)
+                                : nullptr;
         if (watch)
             command.archives->watch = watch;
         decode_command(types_, command, record, reason, refused);
@@ -317,6 +366,20 @@ public:
 private:
     /// The digest of a command that threw without an effect.
     static constexpr std::uint64_t thrown_digest = result_hash::value_bits;
+
+    struct lent_facts {
+        position reached;
+        std::size_t clients;
+        key_usage keys;
+    };
+
+    /// Lets the simulator find each use that would be a data race on real threads.
+    template <class T>
+    T& owned(T& member) const noexcept
+    {
+        BOOST_ASSERT(!lent_);
+        return member;
+    }
 
     void pass(skip_record const& r, position at, char const*& reason, error_code& refused)
     {
@@ -576,6 +639,7 @@ private:
     bool is_replay_ = false;
     bool broken_ = false;
     std::exception_ptr thrown_;
+    std::optional<lent_facts> lent_;
 };
 
 } // namespace perdure::detail

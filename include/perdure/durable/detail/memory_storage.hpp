@@ -37,8 +37,8 @@ public:
         return refused;
     }
 
-    std::size_t clients() const noexcept override { return state().sessions().size(); }
-    key_usage keys() const override { return state().sessions().keys().usage(); }
+    std::size_t clients() const noexcept override { return state().clients(); }
+    key_usage keys() const override { return state().keys(); }
     void add_problems(std::vector<health_problem>& all) const override
     {
         if (auto const& d = state().results().suspected())
@@ -51,7 +51,7 @@ public:
     }
     bool awaits_session(client_command const& c) const override
     {
-        return state().awaits_session(c);
+        return !state().is_lent() && state().awaits_session(c); // See applied_state::may_lend.
     }
     bool recall(any_command& command, client_command const& from, error_code& ec) override
     {
@@ -143,13 +143,7 @@ private:
             if (refused) {
                 if (state().results().find_difference(c.at, c.record))
                     parts().recovery.refuse(c.at, reason);
-                host.core->halt(ec = refused);
-                host.tell({durable_event_kind::stopped,
-                           c.at,
-                           refused,
-                           std::string(skip_record_of(c.record) ? "the record " : "the command ") +
-                               reason,
-                           {}});
+                parts().halt_at(c, ec = refused, reason);
             } else if (!state().broken() && !skip_record_of(c.record)) {
                 parts().report_result(c.at, command, ec, was_whole);
             }

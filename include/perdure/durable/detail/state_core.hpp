@@ -53,6 +53,7 @@ struct state_effect {
         may_save, ///< A batch has ended, and a snapshot may begin. `moved`: it changed the state.
         yield,    ///< Call on_turn() in a later turn of the loop.
         close,    ///< Nothing is in flight. Close the log, and call life().closed().
+        offer,    ///< A batch begins. Call lend() if another thread is to apply it.
     };
     kind what = kind::none;
     bool moved = false;
@@ -69,13 +70,17 @@ struct state_effect {
  *
  * A database works ahead of the inbox, which holds each input until the database has done it.
  *
+ * A state in memory may be lent to another thread, which applies the first batches of the inbox. The
+ * inbox waits for its return. Then the effects `apply` only report the results: see state_lender.
+ *
  * Invariants:
  *   1. requests complete once, in the order of their submission;
  *   2. reads complete once, in order. A local read sees all earlier requests and no later one;
  *   3. no command is applied while the state is encoded, or after one could not be applied;
  *   4. one snapshot is taken at a time;
  *   5. the log closes only when nothing is in flight;
- *   6. nothing reads the state between hold() and release_held().
+ *   6. nothing reads the state between hold() and release_held();
+ *   7. nothing reads or saves a state that is lent, or has commands that are not reported yet.
  */
 class state_core {
     using phase = life_cycle::phase;
@@ -264,6 +269,41 @@ public:
             halted_ = why;
     }
 
+    // -- another thread
+
+    /// From now on, the effect `offer` comes once before each batch.
+    void begin_offers() noexcept { makes_offers_ = true; }
+    /// Calls `f(commands)` for the batches up to the first barrier, until it returns false. Their
+    /// bytes stay valid until their effects. Reads between them will wait for all of them.
+    template <class F>
+    void for_offered(F f)
+    {
+        keep_inbox();
+        for (auto const& in : inbox_)
+            if (in.what != input::kind::read_index &&
+                (in.what != input::kind::batch || !f(in.batch)))
+                return;
+    }
+    bool is_lent() const noexcept { return is_lent_; }
+    void lend() noexcept
+    {
+        BOOST_ASSERT(!is_lent_ && ahead_ == 0 && !saving_ && !is_rebuilding());
+        is_lent_ = true;
+    }
+    /// @param applied  the number of commands that it has applied, without the rejected ones
+    void on_returned(std::size_t applied) noexcept
+    {
+        BOOST_ASSERT(is_lent_);
+        is_lent_ = false;
+        ahead_ = applied;
+    }
+    /// While this is set, the inbox drains without offers and in one turn of the loop.
+    void hurry(bool yes) noexcept
+    {
+        hurries_ = yes;
+        yielded_ = yielded_ && !yes;
+    }
+
     // -- snapshots, and other work that a close waits for
 
     bool is_saving() const noexcept { return saving_; }
@@ -276,7 +316,7 @@ public:
     }
     void on_save_begun() noexcept
     {
-        BOOST_ASSERT(!saving_ && !closes_log_);
+        BOOST_ASSERT(!saving_ && !closes_log_ && !is_lent_ && ahead_ == 0);
         saving_ = true;
     }
     void on_save_ended() noexcept
@@ -319,9 +359,11 @@ public:
                 return e;
         if (is_held_)
             return pass_barrier();
-        while (!inbox_.empty() && pauses_ == 0 && !yielded_) {
+        while (!inbox_.empty() && pauses_ == 0 && !yielded_ && !is_lent_) {
             auto& in = inbox_.front();
             if (in.next != in.batch.size()) {
+                if (makes_offers_ && !std::exchange(in.has_begun, true) && ahead_ == 0 && !hurries_)
+                    return {kind::offer};
                 prefetch(in.batch.subspan(in.next));
                 return decide(in.batch[in.next++]);
             }
@@ -371,6 +413,8 @@ private:
 
         kind what;
         bool kept = false;
+        bool has_begun = false; ///< Only with offers.
+        bool was_lent = false;  ///< Another thread has applied commands of it.
         std::span<decided_command const> batch;
         std::size_t next = 0;
         std::uint64_t index = 0;
@@ -408,6 +452,10 @@ private:
         decision_ = &c;
         if (c.ec)
             return {kind::reject, false, c.ec};
+        if (ahead_ != 0) {
+            --ahead_;
+            inbox_.front().was_lent = true;
+        }
         if (is_damaged_ && inbox_.front().dropped_by)
             return {kind::drop, false, inbox_.front().dropped_by};
         if (halted_ || !is_running())
@@ -434,7 +482,7 @@ private:
         case input::kind::batch:
             batch_ended_ = true;
             // A backlog must not keep the loop from its other work.
-            yielded_ = in.kept && inbox_.size() > 1;
+            yielded_ = in.kept && inbox_.size() > 1 && !in.was_lent && ahead_ == 0 && !hurries_;
             e.what = yielded_ ? kind::yield : kind::none;
             break;
         case input::kind::barrier:
@@ -455,7 +503,7 @@ private:
 
     bool may_run(waiting_read const& r) const noexcept
     {
-        if (is_rebuilding())
+        if (is_rebuilding() || is_lent_ || ahead_ != 0)
             return false;
         if (r.index != 0)
             return r.index <= read_index_ && whole_;
@@ -479,6 +527,9 @@ private:
             !inbox_.empty() && inbox_.front().next != 0 && !(is_held_ && inbox_.front().kept);
         if (r.index == 0 ? !may_run(r) : within_batch || !(e.ec || may_run(r)))
             return {};
+        // A group may have confirmed it while the command that halted the state was in the inbox.
+        if (r.index != 0 && !e.ec)
+            e.ec = halted_;
         reads_.pop_front();
         return e;
     }
@@ -527,6 +578,8 @@ private:
     bool is_behind_barriers_ = false; ///< The inbox has commands from before a passed barrier.
     bool has_database_ = false;
     std::size_t releases_ = 0;
+    bool makes_offers_ = false, is_lent_ = false, hurries_ = false;
+    std::size_t ahead_ = 0; ///< The next commands of the inbox that the state has already.
 
     position reached_ = 0;
     bool whole_ = true;

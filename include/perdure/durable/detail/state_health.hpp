@@ -110,7 +110,7 @@ private:
                              "remove the cause, and restart", core_.halted()));
         if (parts_.awaited_skip)
             all.push_back(*parts_.awaited_skip);
-        if (auto const& skipped = parts_.state.sessions().unconfirmed(); !skipped.empty())
+        if (auto const& skipped = parts_.state.unconfirmed_skips(); !skipped.empty())
             all.push_back(make_problem(
                 problem_kind::skips_unconfirmed,
                 "has skipped commands that threw, whose callers may have had a result: " +
@@ -146,7 +146,7 @@ private:
     faults own_faults() const
     {
         return {core_.halted(), snapshot_error_, parts_.awaited_skip.has_value(),
-                parts_.state.sessions().unconfirmed().size()};
+                parts_.state.unconfirmed_skips().size()};
     }
     bool have_keys_changed() const
     {

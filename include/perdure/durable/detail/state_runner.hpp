@@ -157,7 +157,7 @@ public:
     {
         if (has_ended())
             return {.end = asio::error::operation_aborted};
-        return {core_.may_be_shown() && parts_.state.whole(), state().changed_at,
+        return {core_.may_be_shown() && parts_.state.whole(), parts_.state.value().changed_at,
                 visible_position(),
                 core_.end_of_changes(core_.is_running() && log()->records().has_failed())};
     }
@@ -209,6 +209,8 @@ public:
     bool has_ended() const noexcept override { return !log(); }
     void abandon() override
     {
+        if (parts_.lender)
+            parts_.lender->abandon();
         core_.abandon();
         skipper_.cancel();
         handlers_->open();
@@ -254,7 +256,7 @@ public:
     }
     std::map<position, std::string> const& unconfirmed_skips() const noexcept override
     {
-        return parts_.state.sessions().unconfirmed();
+        return parts_.state.unconfirmed_skips();
     }
 
     // -- named states
@@ -368,6 +370,7 @@ public:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
+        catch_up();
         if (!core_.read_refusal() && saver_.defer_if_replacing(who))
             return;
         if (auto const ec = core_.is_saving() ? errc::overloaded : core_.read_refusal())
@@ -382,6 +385,7 @@ public:
     }
     void group_snapshot(arriving<snapshot_info>& who, bool may_be_ahead) override
     {
+        catch_up();
         if (core_.may_save())
             return saver_.take(who, may_be_ahead);
         auto const ec = core_.read_refusal();
@@ -636,6 +640,8 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
+        if (core_.is_lent())
+            parts_.lender->before(batch);
         if (parts_.member || following_ || skipper_.is_active() || answers_.is_active())
             skipper_.look_ahead(batch);
         parts_.storage->decided(batch);
@@ -681,6 +687,7 @@ private:
     }
     void save(bool may_be_ahead) override
     {
+        catch_up();
         if (core_.may_save())
             saver_.take(may_be_ahead);
     }
@@ -713,8 +720,16 @@ private:
         return health_.update(std::move(found));
     }
     void needs_snapshot() override { saver_.request(); }
-    void lacks_space() override { saver_.make_room(); }
-    void lacks_space_to_fetch() override { saver_.make_room_to_fetch(); }
+    void lacks_space() override
+    {
+        catch_up();
+        saver_.make_room();
+    }
+    void lacks_space_to_fetch() override
+    {
+        catch_up();
+        saver_.make_room_to_fetch();
+    }
     void not_trimmed(error_code ec) override
     {
         saver_.not_trimmed(ec);
@@ -725,6 +740,26 @@ private:
     {
         auto const* const own = disk();
         return own ? own->read_refusal() : error_code();
+    }
+
+    // -- another thread
+
+    /// The loop keeps the state for all that is rare: openings, skips, snapshots and closes.
+    bool may_lend()
+    {
+        return core_.life().is(phase::open) && !core_.halted() && !skipper_.is_active() &&
+               !answers_.is_active() && !holds_answers_ && !saver_.needs_state();
+    }
+
+    /// Applies all decided commands now. Under load, a lent state never gets there by itself.
+    void catch_up()
+    {
+        if (!parts_.lender || !core_.lags() || core_.is_saving() || has_ended())
+            return;
+        parts_.lender->recall();
+        core_.hurry(true);
+        this->run();
+        core_.hurry(false);
     }
 
     // -- effects
@@ -750,7 +785,10 @@ private:
         }
         post(completed);
         times_.completed(core_.requests(), world_);
-        while (auto const* const change = parts_.state.shapes().next_change())
+        if (parts_.lender)
+            parts_.lender->on_step();
+        while (auto const* const change =
+                   core_.is_lent() ? nullptr : parts_.state.shapes().next_change())
             tell({durable_event_kind::type_changed, change->first, {}, change->second, {}});
         saver_.watch_replay();
         if (!batch_listeners_.empty())
@@ -817,7 +855,8 @@ private:
             return core_.hold(false);
         auto const bytes = (std::max)(who ? request.bytes : 0, c.record.size());
         auto* const own = who ? request.command : nullptr;
-        auto const thrown = parts_.storage->apply(c, own);
+        auto const thrown =
+            parts_.lender ? parts_.lender->apply(c, own) : parts_.storage->apply(c, own);
         if (thrown && !has_ended() && skipper_.on_thrown(c, own, thrown)) {
             if (who)
                 callers_.put_back(*who);
@@ -880,6 +919,10 @@ private:
     {
         using kind = state_effect::kind;
         switch (e.what) {
+        case kind::offer:
+            if (may_lend())
+                parts_.lender->lend();
+            return;
         case kind::read:
             return call_oldest(reads_, e.ec ? e.ec : copier_refusal());
         case kind::flushed:
@@ -930,7 +973,8 @@ private:
     /// An error is ignored, because the state works without that file.
     void save_shapes()
     {
-        if (!parts_.state.shapes().is_unsaved() || is_saving_shapes_ || has_ended())
+        if (core_.is_lent() || !parts_.state.shapes().is_unsaved() || is_saving_shapes_ ||
+            has_ended())
             return;
         is_saving_shapes_ = true;
         core_.on_job_begun();

@@ -160,6 +160,14 @@ public:
         awaits_turn_ = true;
     }
 
+    /// Whether a snapshot is in flight, or waits for a moment at which the inbox is empty.
+    bool needs_state()
+    {
+        measure_log();
+        return core_.is_saving() || awaits_turn_ || awaits_place_ ||
+               (is_requested_ && !schedule_.retry_at()) || schedule_.due(world_.now());
+    }
+
     /// See member_state::needs_snapshot.
     void request() noexcept { is_requested_ = parts_.options.snapshot_every_bytes != 0; }
     /// The snapshot that waits for a place will not begin.
@@ -271,12 +279,14 @@ public:
         bool const is_requested = is_requested_ && !retry; // A failed snapshot keeps its backoff.
         bool const is_due =
             awaits_turn_ || (retry && world_.now() >= *retry) || (is_requested && needs_turn());
+        // A lent state still serves its clients. But its group must keep stepping until it can save.
+        bool const lags = core_.lags() && (!core_.is_lent() || is_requested);
         return {.is_due = is_due && core_.may_save(),
                 .will_pause = takes(kind::paused) && !replay_rules_.allows_replay(),
                 .will_retry = retry.has_value(),
                 .is_saving = core_.is_saving() && !replay_, // A replay needs no turn.
                 .is_paused = core_.is_paused(),
-                .lags = core_.lags() || is_overloaded,
+                .lags = lags || is_overloaded,
                 .is_overloaded = is_overloaded,
                 .is_ready = (awaits_place_ || (is_requested && !needs_turn())) && core_.may_save(),
                 .uses_place = core_.is_saving(),

@@ -66,6 +66,7 @@ inline void validate(sharded_options const& o)
             "patience", o.patience, "from 1 ms to a day");
     require(o.replace_after >= std::chrono::seconds(1), "replace_after", o.replace_after,
             "at least a second");
+    require(o.threads >= 1 && o.threads <= 256, "threads", o.threads, "from 1 to 256");
     require(o.moves_max != 0, "moves_max", 0, "at least 1");
     require(o.move_bytes_per_second >= 1024, "move_bytes_per_second", o.move_bytes_per_second,
             "at least 1024");

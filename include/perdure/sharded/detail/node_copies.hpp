@@ -21,6 +21,7 @@
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
+#include <perdure/sharded/detail/shard_threads.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
 #include <perdure/time.hpp>
@@ -345,6 +346,8 @@ private:
         if (n == map_group)
             c.store = make_coordination_engine(world_, o);
         c.engine = c.store ? c.store->group() : make_replicated_engine(world_, o, types_);
+        if (options_.threads > 1 && n != map_group && !types_.database)
+            threads_.take(c.engine.state->host());
         c.at = phase::opening;
         auto done = on_loop([this, n](error_code ec, replicated_report const& report) {
             auto& opened = all_.at(n);
@@ -456,6 +459,7 @@ private:
     std::shared_ptr<shared_connections> connections_;
     shared_function<void()> wake_;
     std::shared_ptr<shared_log> log_;
+    shard_threads<World> threads_{world_, options_.threads};
     std::map<group_number, shard_copy> all_;
     std::weak_ptr<copy_observer> observer_;
     std::uint64_t elections_ = 0;

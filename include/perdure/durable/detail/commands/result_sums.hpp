@@ -96,13 +96,17 @@ public:
     /// The digest of the results since the last one. Nothing if there are none.
     std::optional<logged_digest> take_digest(position reached, std::uint8_t apply_version) noexcept
     {
-        if (total_ == logged_total_)
+        auto const total = frozen_total_ ? *frozen_total_ : total_;
+        if (total == logged_total_)
             return std::nullopt;
-        logged_digest const d{logged_, reached, 0, total_ - logged_total_, apply_version};
+        logged_digest const d{logged_, reached, 0, total - logged_total_, apply_version};
         logged_ = reached;
-        logged_total_ = total_;
+        logged_total_ = total;
         return d.up_to - d.after <= logged_digest::count_max ? std::optional(d) : std::nullopt;
     }
+
+    /// While this is set, take_digest() ignores further results, so another thread may add them.
+    void freeze(bool yes) noexcept { frozen_total_ = yes ? std::optional(total_) : std::nullopt; }
 
     /// The records up to this position are from an earlier run, so find_difference() checks them.
     void check_up_to(position last, std::uint32_t author) noexcept
@@ -110,6 +114,7 @@ public:
         checked_ = last;
         author_ = author;
     }
+    bool is_checked(position at) const noexcept { return at <= checked_; }
 
     /// The digest in the record at `at`, if it is the author's and the results here differ. If it
     /// states no apply_version, it gets that of the record.
@@ -185,6 +190,7 @@ private:
     }
 
     std::uint64_t total_ = 0, logged_total_ = 0;
+    std::optional<std::uint64_t> frozen_total_;
     position logged_ = 0; ///< The end of the last digest.
     position checked_ = 0;
     std::uint32_t author_ = 0;

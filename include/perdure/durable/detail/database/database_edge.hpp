@@ -40,16 +40,11 @@ struct database_edge {
     {
         return static_cast<live_state&>(s).value.database();
     }
-    static void move_result(any_command& from, any_command& to)
-    {
-        using command = command_of<State, Command, Codec>;
-        static_cast<command&>(to).result = std::move(static_cast<command&>(from).result);
-    }
     static std::shared_ptr<database_driver>
     make_driver(any_world const& world, durable_options& options, durable_types& types)
     {
         return std::make_shared<database_runner>(world, options, types,
-                                                 database_types{&database_of, &move_result});
+                                                 database_types{&database_of, types.move_result});
     }
 
     template <class Factory>

@@ -184,7 +184,7 @@ public:
     }
     error_code confirm(position at)
     {
-        auto const& all = parts_.state.sessions().unconfirmed();
+        auto const& all = parts_.state.unconfirmed_skips();
         if (all.empty() || all.begin()->first > at)
             return {};
         for (auto const& m : parts_.member->view_for({}).all)

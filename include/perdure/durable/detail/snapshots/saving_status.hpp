@@ -15,7 +15,7 @@ struct saving_status {
     bool will_retry = false; ///< A snapshot has failed, and becomes due without another command.
     bool is_saving = false;
     bool is_paused = false;
-    bool lags = false; ///< The state has not applied all commands that the log has given it.
+    bool lags = false;          ///< Commands of the log wait, and no other thread is applying them.
     bool is_overloaded = false; ///< So many commands wait that the log must take no more.
     bool is_installing = false; ///< A fetched snapshot has not replaced the state yet.
     bool is_skipping = false;   ///< It works through commands that throw.

@@ -1,0 +1,1 @@
+perdure_benchmark(shard_threads PARTS sharded LINK perdure::compiled_sharded)
