@@ -93,6 +93,19 @@ TEST_CASE("sharded: a map that nobody confirms is no evidence")
     CHECK(f[3].status().ready);
 }
 
+TEST_CASE("sharded: two idle copies of five have no leader")
+{
+    fleet f(5);
+    f.options.copies = 5;
+    f.found(5);
+    f.machines.run_for(10s);
+    REQUIRE(f[5].status().nodes[4].leads == 1);
+    for (member_id id = 1; id <= 3; ++id)
+        f.machines.crash(fleet::name(id));
+    f.machines.run_for(9s);
+    CHECK(leaderless(f[5]) == 5);
+}
+
 TEST_CASE("sharded: without the map's store, the keepers say which shards work")
 {
     fleet f;

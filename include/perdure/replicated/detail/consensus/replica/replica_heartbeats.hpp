@@ -115,7 +115,9 @@ public:
         note_exclusion(s, m, now);
         if (response.is_settled_leader)
             take_commit_index(s, m.from, m.disk, m.attempt, m.chosen);
-        if (response.known_leader)
+        // A leader counts its quorum itself. An idle follower only echoes that the leader runs.
+        if (response.known_leader &&
+            !(s.role.leading() && response.known_leader == s.role.attempt()))
             s.election.seen(response.known_leader,
                             response.heartbeat_sent_at - response.since_quorum_contact);
         s.update_timeout();
