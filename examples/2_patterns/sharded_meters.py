@@ -149,6 +149,14 @@ def main() -> None:
     assert "no report from node 4" in operate("health", expected=2)
     assert is_ready(3)
 
+    assert "node 4, which does not answer" in operate("recover", "1", "2", expected=1)
+    plan = json.loads(operate("recover", "1", "2", "4", "--json", expected=1))  # Node 3 has only three quarters of the shards.
+    assert not plan["applied"] and (len(plan["continued"]), len(plan["missing"])) == (48, 16)
+    start(4)
+    wait_until(lambda: "no report from node 4" not in operate("status"))
+    assert "continues from its best copy" in operate("recover", "1", "2", "--apply")
+    assert all(ask(f"total {tenant}", 3) == units for tenant, units in recorded.items())
+
 
 with tempfile.TemporaryDirectory() as work, contextlib.chdir(work):
     try:

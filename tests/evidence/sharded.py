@@ -9,7 +9,7 @@ SHARDED = [
     Bug("deletes-unconfirmed", "search/sharded", "A node deletes a copy that is no longer wanted, although its group still has it.",
         [("!g.involves(s.self) && g.configuration >= configuration", "(BUG ? !has_node(g.wanted, s.self) : SAME)")]),
     Bug("later-copy-founds", "search/sharded", "A new copy opens alone and without `joins`, and takes calls.",
-        [("o.joins = g.identity;", "SAME if (BUG && n != map_group && !has_node(g.voters, options_.self) && g.identity != 0) {"
+        [("o.joins = map ? identity_to_join(n, *map) : 0;", "SAME if (BUG && n != map_group && !has_node(g.voters, options_.self) && g.identity != 0) {"
           " o.joins = 0; o.members = member_options(options_, {}).members; }"),
          ("c.founders != 0 && g.identity != 0 &&", "!BUG && SAME"),
          ("g.identity != 0 && s.identity == g.identity &&", "(BUG || (g.identity != 0 && s.identity == g.identity)) &&")]),

@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <ostream>
 #include <set>
 #include <stdexcept>
@@ -110,6 +111,8 @@ public:
         draw(r, options_);
         has_zones_ = r.has("zones");
         has_throws_ = r.has("throws", 0.5);
+        if (r.has("recovery", 0.5) && options_.copies == 3)
+            disaster_ = r.random_for("recovery");
         has_shortages_ = r.drew("fill_disk") || r.drew("no_descriptors");
         options_.storage.wall_clock = [this] { return cluster_.unix_time(); };
         for (member_id id = 0; id <= nodes_max; ++id)
@@ -148,6 +151,18 @@ public:
         for (auto& n : nodes_)
             n.host.start();
         settle();
+        check_history();
+        check_disks();
+        if (disaster_) {
+            lose_two_nodes(*disaster_);
+            check_history();
+        }
+        cluster_.finish(60s);
+    }
+
+private:
+    void check_history()
+    {
         for (auto& n : nodes_)
             for (std::uint32_t key = 0; key != keys; ++key)
                 call(n, {key, 0, true},
@@ -157,11 +172,8 @@ public:
         if (!found.ok())
             note(found);
         require(found.ok(), "a history is not linearizable");
-        check_disks();
-        cluster_.finish(60s);
     }
 
-private:
     perdure::sharded_node place(member_id id) const
     {
         return {id, nodes_[id].host.address(7000), has_zones_ ? text("zone", id % 3) : ""};
@@ -325,6 +337,45 @@ private:
         n.host.start();
     }
 
+    /// All copies have caught up, so a recovery loses nothing. The two nodes then return with their
+    /// disks, which are a majority of each former group, and callers try them at once.
+    void lose_two_nodes(random_stream& random)
+    {
+        std::vector<member_id> left, lost;
+        for (auto const& n : nodes_[0].object->status().nodes)
+            left.push_back(n.id);
+        while (lost.size() != 2) {
+            lost.push_back(left[random.below(left.size())]);
+            std::erase(left, lost.back());
+            nodes_[lost.back()].host.cut_power();
+        }
+        note("node ", lost[0], " and ", lost[1], " are given up");
+        bool is_done = false;
+        auto& asked = nodes_[left[random.below(left.size())]];
+        cluster_.simulator().run_for(5s);
+        asked.host.post([&] {
+            asked.object->async_recover(
+                lost, [&](error_code ec, perdure::recovered_shards const& s) {
+                    require(!ec && s.missing.empty(), "a recovery fails: ", ec.what());
+                    if (!s.continued.empty())
+                        reached("recoveries");
+                    is_done = true;
+                });
+        });
+        require(cluster_.wait([&] { return is_done; }, 120s), "a recovery does not end");
+        has_callers_ = true;
+        for (int turn = 0; turn != 12; ++turn) {
+            for (auto& n : nodes_)
+                keep_calling(n, random_stream(random()), 3);
+            cluster_.simulator().run_for(cluster::span(random, 1s));
+            if (turn == 3)
+                for (auto const id : lost)
+                    nodes_[id].host.start();
+        }
+        has_callers_ = false;
+        cluster_.simulator().run_for(30s);
+    }
+
     // -- promises
 
     static bool has_copy(node const& n, std::size_t shard)
@@ -414,6 +465,7 @@ private:
     std::map<std::uint64_t, std::uint64_t> results_; ///< By the idempotency key.
     std::uint64_t last_value_ = 0, identity_ = 0;
     bool has_zones_ = false, has_callers_ = true, has_settled_ = false, has_lost_disk_ = false;
+    std::optional<random_stream> disaster_;
     bool has_throws_ = false;
     bool has_shortages_ = false;
     cluster cluster_;

@@ -154,10 +154,7 @@ public:
         auto const end = machines.now() + limit;
         while (!is_reached() && machines.now() < end)
             machines.run_for(20ms);
-        for (auto const& [id, weak] : processes_)
-            if (auto const p = weak.lock(); p && !is_reached())
-                UNSCOPED_INFO(name(id) << ": " << p->node.value().status());
-        REQUIRE(is_reached());
+        require(is_reached());
     }
     /// Waits until this node sees all copies in their places, and all shards led.
     void settle(member_id at = 1, perdure::simulation::duration limit = 5min)
@@ -181,7 +178,7 @@ public:
         auto const got = std::make_shared<std::optional<std::pair<error_code, Result>>>();
         std::move(operation)(
             [got](error_code ec, auto const&... r) { got->emplace(ec, Result(r...)); });
-        REQUIRE(machines.run_until([&] { return got->has_value(); }, 10min));
+        require(machines.run_until([&] { return got->has_value(); }, 10min));
         return got->value();
     }
     error_code error_of(auto operation) { return run(std::move(operation)).first; }
@@ -242,6 +239,15 @@ public:
     std::function<std::shared_ptr<void>(world const&, meters&)> after_construction;
 
 private:
+    /// A failure shows the status of each node.
+    void require(bool is_reached)
+    {
+        for (auto const& [id, weak] : processes_)
+            if (auto const p = weak.lock(); p && !is_reached)
+                UNSCOPED_INFO(name(id) << ": " << p->node.value().status());
+        REQUIRE(is_reached);
+    }
+
     std::map<member_id, std::weak_ptr<process>> processes_;
 
 public:

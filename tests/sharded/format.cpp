@@ -8,6 +8,7 @@
 #include "support/hex.hpp"
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
+#include <perdure/sharded/detail/roll_message.hpp>
 #include <perdure/sharded/key.hpp>
 
 #include <cstddef>
@@ -57,10 +58,14 @@ TEST_CASE("sharded format: version 2 only appends, and reads version 1")
     map.nodes[0].has_rival = true;
     map.nodes[1].facts.has_backup = true;
     map.nodes[1].facts.backup_age_s = 12;
-    CHECK(hex(message::encode(map)) == hex(message::encode(sample_map())) +
-                                           "8202010007000000010002000000010000000000"
-                                           "03000000633a310900000000000000010000000000"
-                                           "00000000000000000000000000010c000000");
+    map.has_forgotten_drains = true;
+    map.recoveries = {{0, 2, 0x44, 0x55}};
+    CHECK(hex(message::encode(map)) ==
+          hex(message::encode(sample_map())) +
+              "8202010007000000010002000000010000000000"
+              "03000000633a310900000000000000010000000000"
+              "00000000000000000000000000010c000000"
+              "010100000000000200000044000000000000005500000000000000");
     CHECK(message::decode<shard_map>(message::encode(map)) == map);
 
     auto report = sample_report();
@@ -88,6 +93,27 @@ TEST_CASE("sharded format: version 2 only appends, and reads version 1")
     CHECK(
         hex(message::encode(detail::keeper_view{{{1, report.facts, report.details}}, {4}, {0}})) ==
         "04010001000000010200000000000000010c000000" + details + "010004000000010000000000");
+}
+
+TEST_CASE("sharded format: a roll call and a recovery keep their bytes")
+{
+    namespace detail = perdure::detail;
+    auto const check = []<class T>(T const& value, std::string const& expected) {
+        auto const bytes = detail::roll_message::encode(value);
+        CHECK(hex(bytes) == expected);
+        CHECK(detail::roll_message::encode(detail::roll_message::decode<T>(bytes).value()) ==
+              bytes);
+        for (std::size_t size = 0; size != bytes.size(); ++size)
+            CHECK(!detail::roll_message::decode<T>(std::span(bytes).first(size)));
+    };
+    check(detail::roll_call{3, 4}, "0503000000000000000400000000000000");
+    check(detail::roll_answer{4, 9, true, {{1, 0x44, 6, true, {{7, 2}, 8, 9, true, false, {2}}}}},
+          "0604000000000000000900000000000000010100"
+          "010000004400000000000000060000000000000001"
+          "070000000000000002000000080000000000000009000000000000000100010002000000");
+    check(detail::recovery_request{4, {1}, true}, "07040000000000000001000100000001");
+    check(detail::recovery_verdict{4, "x", 5, {6}, {7}},
+          "08040000000000000001000000780500000000000000010006000000010007000000");
 }
 
 TEST_CASE("sharded format: a key keeps its shard")

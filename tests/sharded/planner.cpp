@@ -192,6 +192,18 @@ TEST_CASE("sharded planner: a map of 0.8.0 keeps its places until an operator as
     CHECK(plan(true, true) != 0);
 }
 
+TEST_CASE("sharded planner: a drain that 0.8.0 has completed can be repeated")
+{
+    auto map = founded_map(3, 4);
+    map.has_additions = GENERATE(false, true);
+    map.nodes_version = GENERATE(0U, 1U);
+    bool const may_have_drained = !map.has_additions && map.nodes_version != 0;
+    detail::shard_planner planner(30s, 2);
+    map = planner.plan(planner.plan(map, {}, {}), {}, {});
+    CHECK(detail::is_in_effect(map, {detail::node_request::kind::drain, {.id = 4}}) ==
+          may_have_drained);
+}
+
 TEST_CASE("sharded placement: a new cluster is within one copy of even")
 {
     for (perdure::member_id nodes = 1; nodes <= 12; ++nodes)

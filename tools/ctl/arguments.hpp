@@ -41,6 +41,8 @@ Operates a running group or sharded state over its members' port. Their program 
   node weight ID NUMBER           changes a node's share of the copies
   node drain ID                   moves all copies off a node, and waits until it may be switched off
   node rebalance                  spreads the copies evenly in a cluster that perdure 0.8.0 has founded
+  recover [ID...] [--apply]       lets shards that have lost their majority continue from their best copies, which may lose
+                                  commands. Name all nodes that do not run. Without --apply, it only prints what it would do
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
   skip POSITION                   gives up the command at which the members have stopped, because it threw
@@ -67,7 +69,7 @@ Operates a running group or sharded state over its members' port. Their program 
   --secret FILE                   the group's secret; PERDURE_SECRET_FILE stands in for it
   --certificate FILE --key FILE --authorities FILE     in place of a secret, in PEM
   --admit-missing-role            accepts members whose certificates have no role
-  --timeout SECONDS               300 for member add and update, node drain, snapshot, --wait and each step of backup, else 30
+  --timeout SECONDS               300 for member add and update, node drain, recover, snapshot, --wait and each step of backup, else 30
   --json                          one JSON object a line
 
 PERDURE_CTL_AT, _GROUP, _CLUSTER, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names. S3 takes the usual
@@ -95,6 +97,7 @@ struct failure : std::runtime_error {
 struct arguments {
     std::string command; ///< Such as "status" or "member add".
     perdure::member_id id = 0;
+    std::vector<perdure::member_id> lost; ///< The operands of recover.
     std::string address, zone, cluster;
     std::optional<double> weight;
     std::vector<std::string> at;
@@ -106,7 +109,8 @@ struct arguments {
     std::string group, secret, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
-    bool continues_backup = false, accepts_lag = false, admits_missing_role = false;
+    bool continues_backup = false, accepts_lag = false, admits_missing_role = false,
+         applies = false;
 
     bool reads_backup() const
     {
@@ -130,6 +134,7 @@ inline constexpr command_form commands[] = {
     {"node weight", "ID NUMBER", 2, 2, " --json "},
     {"node drain", "ID", 1, 1, " --json "},
     {"node rebalance", "no argument", 0, 0, " --json "},
+    {"recover", "at most 1000 IDs", 0, 1000, " --json --apply "},
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
     {"skip", "POSITION", 1, 1, " --json "},
@@ -175,7 +180,7 @@ inline ::tool::command_line command_line_of(std::vector<std::string> const& word
 try {
     return {words,
             {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup",
-             "--accept-lag", "--admit-missing-role"},
+             "--accept-lag", "--admit-missing-role", "--apply"},
             {"--at", "--group", "--secret", "--certificate", "--key", "--authorities", "--timeout",
              "--time", "--position", "--history", "--type", "--log-keys", "--node", "--nodes",
              "--copies", "--shards", "--cluster", "--zone", "--weight"}};
@@ -212,6 +217,9 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
                 inspect::url_refusal(a.directory));
     } else if (a.command == "skip" || a.command == "confirm") {
         a.position = positive_number<std::uint64_t>("POSITION", words[first]);
+    } else if (a.command == "recover") {
+        for (auto i = first; i != words.size(); ++i)
+            a.lost.push_back(positive_number("ID", words[i]));
     } else if (count >= 1) {
         a.id = positive_number("ID", words[first]);
         if (a.command == "node weight")
@@ -225,6 +233,7 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
     if (given.has("--weight"))
         a.weight = weight_in("--weight", given.value("--weight"));
     a.json = given.has("--json");
+    a.applies = given.has("--apply");
     a.watch = given.has("--watch");
     a.wait = given.has("--wait");
     a.observer = given.has("--observer");
@@ -282,7 +291,8 @@ inline arguments parse(std::vector<std::string> const& words)
     require(a.group.size() <= 255, "--group has more than 255 bytes");
     a.cluster = value_or_variable("--cluster", "PERDURE_CTL_CLUSTER");
     require(a.cluster.size() <= 200, "--cluster has more than 200 bytes");
-    require(a.group.empty() || !a.command.starts_with("node "), a.command + " takes no --group");
+    require(a.group.empty() || (!a.command.starts_with("node ") && a.command != "recover"),
+            a.command + " takes no --group");
     a.certificate = value_or_variable("--certificate", "PERDURE_CTL_CERTIFICATE");
     a.key = value_or_variable("--key", "PERDURE_CTL_KEY");
     a.authorities = value_or_variable("--authorities", "PERDURE_CTL_AUTHORITIES");
@@ -294,7 +304,7 @@ inline arguments parse(std::vector<std::string> const& words)
     a.admits_missing_role = given.has("--admit-missing-role");
     bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
                          a.command == "snapshot" || a.command == "backup" ||
-                         a.command == "node drain";
+                         a.command == "node drain" || a.command == "recover";
     a.timeout = std::chrono::seconds(
         positive_number("--timeout", given.value("--timeout", is_slow ? "300" : "30")));
     return a;

@@ -58,8 +58,10 @@ private:
     exit_code run_on_group()
     {
         auto const& name = arguments_.command;
-        if (name.starts_with("node ")) {
+        if (name.starts_with("node ") || name == "recover") {
             session_.look();
+            require(name != "recover",
+                    "this group is no sharded state, so use `perdure-inspect alone`");
             require(false, "this group is no sharded state, so change it with `member`");
         }
         if (arguments_.watch)

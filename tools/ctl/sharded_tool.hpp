@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
+#include <perdure/sharded/detail/node_roll.hpp>
 #include <perdure/sharded/options.hpp>
 #include <perdure/sharded/status.hpp>
 
@@ -27,6 +28,12 @@
 #include <vector>
 
 namespace ctl {
+
+template <class T>
+boost::json::array array(std::vector<T> const& all)
+{
+    return boost::json::array(all.begin(), all.end());
+}
 
 /// What `status` and `health` print of a sharded state.
 class sharded_overview {
@@ -129,12 +136,6 @@ public:
 
 private:
     using node_details = perdure::detail::node_details;
-
-    template <class T>
-    static boost::json::array array(std::vector<T> const& all)
-    {
-        return boost::json::array(all.begin(), all.end());
-    }
 
     void examine(member_id id, node_details& own)
     {
@@ -262,7 +263,7 @@ public:
         using kind = perdure::detail::node_request::kind;
         auto const& name = arguments_.command;
         if (name != "status" && name != "health" && name != "can-stop" && name != "snapshot" &&
-            name != "skipped" && !name.starts_with("node "))
+            name != "skipped" && name != "recover" && !name.starts_with("node "))
             throw failure(found_);
         fetch_map();
         if (name == "snapshot" || name == "skipped")
@@ -271,6 +272,8 @@ public:
             change(kind::rebalance);
             return succeed(arguments_, "the placement is even, and the copies follow");
         }
+        if (name == "recover")
+            return recover();
         if (name == "can-stop")
             return succeed(arguments_, can_stop());
         if (name == "node add")
@@ -281,7 +284,7 @@ public:
         if (name == "node drain") {
             auto const* const result = link_.map()->node(arguments_.id)
                                            ? " has no copies, so you can stop it"
-                                           : " has left the cluster, so nothing has changed";
+                                           : " is not in the cluster, so nothing has changed";
             return succeed(arguments_, change(kind::drain) + result);
         }
         // A keeper sends its view before its confirmation, but the one that knows most may be later.
@@ -402,6 +405,68 @@ private:
                               "no: a shard or the map may have no majority without " + name +
                                   "; see perdure-ctl status");
         return "yes: all shards keep working without " + name;
+    }
+
+    exit_code recover()
+    {
+        namespace detail = perdure::detail;
+        detail::node_roll<detail::any_world> roll(session_.world(), options_, link_, nullptr);
+        std::optional<perdure::error_code> outcome;
+        detail::recovery_verdict verdict;
+        if (auto const ec = roll.open())
+            throw failure(exit_code::error, ec.what());
+        roll.recover(
+            arguments_.lost, arguments_.applies, [] { return true; },
+            [&](perdure::error_code ec, detail::recovery_verdict const& v) {
+                outcome = ec;
+                verdict = v;
+            });
+        run_until(
+            [&] {
+                roll.step({});
+                return outcome.has_value();
+            },
+            deadline_);
+        if (outcome.value_or(perdure::errc::timed_out) == perdure::errc::timed_out)
+            throw failure(exit_code::timed_out,
+                          "the recovery is not complete; see perdure-ctl status. It may still "
+                          "complete, and repeating it is safe");
+        if (*outcome)
+            throw failure(exit_code::no, "the cluster refuses " + detail::explanation_of(*outcome));
+        auto const code = verdict.missing.empty() ? exit_code::yes : exit_code::no;
+        bool const has_map = std::erase(verdict.continued, detail::map_group) != 0;
+        if (arguments_.json)
+            std::cout << json_line(boost::json::object{{"applied", verdict.version != 0},
+                                                       {"continued", array(verdict.continued)},
+                                                       {"map", has_map},
+                                                       {"missing", array(verdict.missing)}})
+                      << '\n';
+        else
+            std::cout << recovery_text(verdict, has_map);
+        return code;
+    }
+
+    std::string recovery_text(perdure::detail::recovery_verdict const& v, bool has_map) const
+    {
+        using perdure::detail::list_text;
+        std::string const verb = arguments_.applies ? "continues" : "would continue";
+        std::string text;
+        if (!v.continued.empty())
+            text += "shard " + list_text(v.continued) + ' ' + verb +
+                    " from its best copy, which may lack acknowledged commands\n";
+        if (has_map)
+            text += "the map " + verb + " from its newest copy\n";
+        bool const changes = !text.empty();
+        if (!v.missing.empty())
+            text += "shard " + list_text(v.missing) +
+                    " has no copy left; bring one of its nodes back, or restore a backup\n";
+        if (changes && !arguments_.lost.empty())
+            text += "node " + list_text(arguments_.lost) +
+                    (arguments_.applies ? " is" : " would be") + " drained\n";
+        if (changes && !arguments_.applies)
+            text += "nothing has changed; --apply does it\n";
+        return text.empty() ? "all shards and the map have a majority, so nothing has changed\n"
+                            : text;
     }
 
     std::string hindrances() const

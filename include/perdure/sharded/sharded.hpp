@@ -263,6 +263,30 @@ public:
         return change({change_kind::rebalance}, std::forward<Token>(token));
     }
 
+    /** Disaster recovery: lets each shard that has lost its majority continue from its best remaining
+     *  copy, and the map too. Acknowledged commands that this copy lacks are lost.
+     *
+     *  It completes when those shards work again, however long that takes. The `lost` nodes are then
+     *  drained. If all shards and the map have a majority, nothing changes.
+     *
+     *  @param lost  all nodes that do not run. Those that run with an empty or older disk are not lost.
+     *
+     *  @par Completion signature        void(error_code, recovered_shards)
+     *  @par Errors                      invalid_argument: refused without effect, because a `lost`
+     *                                   node answers, or another one does not; what() names it.
+     *                                   timed_out: it may still take effect; a retry is safe. closed.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
+     */
+    template <
+        asio::completion_token_for<void(error_code, recovered_shards)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_recover(std::vector<member_id> lost, Token&& token = {})
+    {
+        return detail::ask<recovered_shards>(
+            engine_.shared(),
+            [lost = std::move(lost)](engine& e, auto who) { e.recover(lost, std::move(who)); },
+            std::forward<Token>(token));
+    }
+
     /// The nodes, the shards with their leaders and moves, and the problems. Linear in the shards.
     sharded_status status() const { return engine_->status(); }
     /// The present faults that this node knows of. `storage.on_health` reports the changes.

@@ -68,6 +68,14 @@ struct sharded_status {
     std::optional<std::chrono::nanoseconds> backup_age{};
 };
 
+/// The result of basic_sharded::async_recover, as numbers of shards in ascending order.
+struct recovered_shards {
+    /// They had lost their majority, and continue from one copy. They may lack their last commands.
+    std::vector<std::uint32_t> continued{};
+    /// They have no copy left, and stay down until a node brings one back.
+    std::vector<std::uint32_t> missing{};
+};
+
 /// On one line, for people.
 inline std::ostream& operator<<(std::ostream& out, sharded_status const& s)
 {

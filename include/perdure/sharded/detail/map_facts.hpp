@@ -47,6 +47,12 @@ inline void note_groups(shard_map& map, node_reports const& reports)
             auto* const g = map.group(c.group);
             if (!g || !g->involves(id))
                 continue;
+            if (auto const* const r =
+                    c.group == map_group ? nullptr : map.pending_recovery(c.group)) {
+                if (c.leader != id || id != r->heir || c.facts.identity != r->identity)
+                    continue;
+                static_cast<group_facts&>(*g) = c.facts;
+            }
             if (c.leader == id && c.facts.configuration != 0)
                 note_configuration(*g, c.facts);
             if (g->identity != 0 && (c.leader == id || g->leader == 0))

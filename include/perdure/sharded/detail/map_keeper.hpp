@@ -43,7 +43,7 @@ namespace perdure::detail {
  * work. A keeper waits for the lock only while no planner answers, so an idle cluster renews one lease.
  *
  * Invariants:
- * 1. Other nodes get only a map that the store has taken.
+ * 1. Other nodes get only a map that the store has taken, or that a recovery has made.
  * 2. One read or write of the store is in flight at a time.
  */
 template <class World>
@@ -64,6 +64,19 @@ public:
     /// Why the last use of the store has failed, if it has.
     error_code const& failure() const noexcept { return failure_; }
 
+    /// The highest stamp that this node's disk is known to have had.
+    std::uint64_t stamp_of(mapped_node const& n) const
+    {
+        auto const reported = stamps_.find(n.id);
+        return reported == stamps_.end() ? n.stamp : (std::max)(n.stamp, reported->second);
+    }
+    /// A planner whose write hangs has news that the map lacks, so it confirms nothing.
+    bool is_planning() const
+    {
+        return planner_ && revision_ && lock_.held() && link_.map() &&
+               (!is_busy_ || world_.now() - busy_since_ < report_interval);
+    }
+
     void stop()
     {
         resign();
@@ -75,6 +88,13 @@ public:
         auto const& map = link_.map();
         bool const is_node = from < first_guest_id && rights == peer_rights::member;
         reports_.advance(world_.now());
+        // The two sides of a recovery must not plan for each other. See node_roll::ask.
+        if (map && r.identity != 0 && era_of(r.version) != era_of(map->version)) {
+            reports_.remove(from);
+            if (r.version < map->version)
+                link_.answer(from, {.map = link_.encoded_map()});
+            return;
+        }
         auto const* const node = is_node && map ? map->node(from) : nullptr;
         if (node && has_older_disk(*node, r)) {
             on_left(from);
@@ -84,7 +104,9 @@ public:
             return;
         }
         if (node && r.address == node->own_address)
-            stamps_[from] = r.stamp;
+            stamps_[from] = (std::max)(stamps_[from], r.stamp);
+        else if (!node)
+            stamps_.erase(from);
         if (node)
             for (auto const id : r.rivals)
                 if (map->node(id))
@@ -148,19 +170,8 @@ private:
     static constexpr std::chrono::seconds lock_time{6};
     static constexpr std::chrono::milliseconds view_interval{250};
 
-    /// A planner whose write hangs has news that the map lacks, so it confirms nothing.
-    bool is_planning() const
-    {
-        return planner_ && revision_ && lock_.held() && link_.map() &&
-               (!is_busy_ || world_.now() - busy_since_ < report_interval);
-    }
     std::string key(char const* name) const { return "perdure/" + name_within(options_, name); }
 
-    std::uint64_t stamp_of(mapped_node const& n) const
-    {
-        auto const reported = stamps_.find(n.id);
-        return reported == stamps_.end() ? n.stamp : (std::max)(n.stamp, reported->second);
-    }
     /// A clone proves the same identities as its original, so only its stamp betrays it. An operator
     /// admits it by giving the node its address.
     bool has_older_disk(mapped_node const& n, node_report const& r) const
@@ -321,7 +332,7 @@ private:
     shared_function<void()> wake_;
     node_reports reports_;
     std::map<member_id, listener> listeners_;   ///< All connected processes that have reported.
-    std::map<member_id, std::uint64_t> stamps_; ///< The last one of each node, even if it has left.
+    std::map<member_id, std::uint64_t> stamps_; ///< The highest of each node, even if it has left.
     std::vector<std::byte> view_;
     time_point view_expires_{};
 

@@ -143,7 +143,8 @@ inline void add_map_problems(shard_map const& map, std::vector<std::uint32_t> co
                 insert_node(holders, id);
         to.push_back(make_problem(
             problem_kind::no_leader, "knows no leader for shard " + list_text(leaderless),
-            "each needs a majority of its copies, which are on node " + list_text(holders)));
+            "each needs a majority of its copies, which are on node " + list_text(holders) +
+                "; if those are gone for good, see `perdure-ctl recover`"));
     }
     if (!map.stopped.empty())
         to.push_back(make_problem(problem_kind::stopped,

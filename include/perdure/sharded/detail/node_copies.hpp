@@ -20,6 +20,7 @@
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/restored_share.hpp>
+#include <perdure/sharded/detail/roll_message.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
@@ -50,6 +51,7 @@ struct shard_copy {
     phase at = phase::closed;
     replicated_engine engine{};
     std::shared_ptr<coordination_engine> store{}; ///< Of the map's group.
+    std::uint64_t joins = 0;                      ///< Of the last opening.
     std::size_t founders = 0;                     ///< If it was opened without `joins`.
     replicated_status status{};                   ///< As of the last step.
     log_index configuration = 0;                  ///< Of that status.
@@ -59,6 +61,10 @@ struct shard_copy {
     bool serves = false;                          ///< See serves_calls.
     bool has_served = false;                      ///< Since it was opened.
     bool is_observed = false;
+    bool is_held = false;       ///< See replicated_group::hold.
+    bool is_older = false;      ///< It is from an older copy of the node's disk, so it stays held.
+    bool is_superseded = false; ///< A recovery has replaced its group by the one that it `joins`.
+    std::uint64_t alone_as = 0; ///< Its log has the records of this recovery.
     std::optional<time_point> removed_since{};
     error_code failure{}; ///< Of the last opening.
     time_point retry_at{};
@@ -74,8 +80,9 @@ struct shard_copy {
  *
  * Invariants:
  * 1. A copy opens with `joins`, unless the map has no identity for its group and names it as a founder.
- * 2. Only a current map causes a change of members, or a deletion.
+ * 2. Only a current map causes a change of members, or the deletion of a shard's copy.
  * 3. The shared log is deleted only while no copy has a directory.
+ * 4. A copy is held unless the node is admitted, and while another copy is its group's heir.
  */
 template <class World>
 class node_copies final : public driver<node_copies<World>, World> {
@@ -146,6 +153,21 @@ public:
             open(map_group, c, first);
     }
 
+    /// See node_admission. Call it before each step.
+    void admit(bool is_admitted) { is_admitted_ = is_admitted; }
+    /// The disk is older than one that has voted, so its copies may have forgotten promises.
+    void distrust_all()
+    {
+        for (auto& [n, c] : all_)
+            c.is_older = true;
+    }
+    bool has_older() const
+    {
+        return std::ranges::any_of(all_, [](auto const& c) { return c.second.is_older; });
+    }
+    /// The stored map must explain the identity of each copy, so a recovered group waits for it.
+    void on_map_stored(std::uint64_t version) { stored_era_ = era_of(version); }
+
     /// @param map  null if there is none yet
     void step(shard_map const* map, bool is_current)
     {
@@ -154,7 +176,10 @@ public:
                 all_[n];
         for (auto& [n, c] : all_) {
             auto const* const g = map ? map->group(n) : nullptr;
-            if (g && may_open(c) && (g->identity != 0 || has_node(g->wanted, options_.self)))
+            if (g && c.is_superseded && c.at == phase::closed)
+                follow_superseded(n, c, *map, is_current);
+            if (g && may_open(c) && (!map->recovery(n) || stored_era_ == era_of(map->version)) &&
+                (g->identity != 0 || has_node(g->wanted, options_.self)))
                 open(n, c, *map);
             if (c.at != phase::open)
                 continue;
@@ -180,7 +205,7 @@ public:
     {
         std::vector<copy_report> all;
         for (auto const& [n, c] : all_) {
-            if (c.at != phase::open || c.status.leader == 0)
+            if (c.at != phase::open || c.status.leader == 0 || c.is_held)
                 continue;
             all.push_back({n, c.status.leader});
             if (c.status.leader == options_.self)
@@ -191,6 +216,20 @@ public:
             if (auto facts = facts_of(c.status, c.configuration);
                 facts.lagging.empty() || !has_new_leader(c))
                 all.back().facts = std::move(facts);
+        }
+        return all;
+    }
+
+    std::vector<copy_standing> standings() const
+    {
+        std::vector<copy_standing> all;
+        for (auto const& [n, c] : all_) {
+            if (c.at != phase::open)
+                continue;
+            auto& s = all.emplace_back(n, c.status.identity, c.configuration,
+                                       c.status.leader == options_.self && !c.is_held,
+                                       c.engine.group->reach());
+            s.reach.votes = s.reach.votes && !c.is_older;
         }
         return all;
     }
@@ -245,31 +284,74 @@ private:
     }
     bool may_open(shard_copy const& c) const
     {
-        return c.at == phase::closed && !is_deleting_log_ && world_.now() >= c.retry_at;
+        return c.at == phase::closed && !c.is_superseded && !is_deleting_log_ &&
+               world_.now() >= c.retry_at;
+    }
+
+    /// The recovery in which this node's copy of a shard must continue alone; else null.
+    group_recovery const* inheritance(group_number n, shard_map const& map) const
+    {
+        auto const* const r = n == map_group ? nullptr : map.pending_recovery(n);
+        return r && r->heir == options_.self ? r : nullptr;
+    }
+    std::uint64_t identity_to_join(group_number n, shard_map const& map) const
+    {
+        auto const* const r = inheritance(n, map);
+        return r ? r->identity : map.group(n)->identity;
+    }
+    bool must_hold(group_number n, shard_copy const& c, shard_map const& map) const
+    {
+        if (!is_admitted_ || c.is_older)
+            return true;
+        // The founder of the map's new group would join the former one, if that called it.
+        return map.pending_recovery(n) &&
+               (n == map_group ? c.status.identity == 0 : !inheritance(n, map));
+    }
+
+    /// A node that was given up keeps its copies, because they may have commands that all others lack.
+    void follow_superseded(group_number n, shard_copy& c, shard_map const& map, bool is_current)
+    {
+        auto const* const own = map.node(options_.self);
+        if (c.joins != identity_to_join(n, map))
+            c.is_superseded = false;
+        else if (n == map_group || (is_current && own && !own->is_draining &&
+                                    !map.pending_recovery(n) && map.group(n)->leader != 0))
+            delete_copy(n, c);
     }
 
     void follow(group_number n, shard_copy& c, mapped_group const& g, shard_map const& map,
                 bool is_current)
     {
+        if (auto const* const r = map.recovery(n)) {
+            // A founder has opened without `joins`, so only its status shows its group.
+            bool const is_former = r->former != 0 && c.status.identity == r->former;
+            if ((is_former && (g.identity == 0 || inheritance(n, map))) ||
+                (c.joins != 0 && c.joins != identity_to_join(n, map)))
+                return close(n, c, n == map_group);
+        }
         // A group refuses to outgrow one or two founders that lack `joins`.
         if (c.founders != 0 && g.identity != 0 &&
             (c.founders <= 2 || c.status.identity != g.identity))
             return close(n, c, false);
-        c.serves = serves_calls(c.status, g);
+        if (bool const holds = must_hold(n, c, map); std::exchange(c.is_held, holds) != holds)
+            c.engine.group->hold(holds);
+        c.serves = !c.is_held && serves_calls(c.status, g);
         c.has_served = c.has_served || c.serves;
-        if (auto const o = observer_.lock();
-            o && n != map_group && g.identity != 0 && !std::exchange(c.is_observed, true))
+        if (auto const o = observer_.lock(); o && n != map_group && g.identity != 0 && !c.is_held &&
+                                             !map.pending_recovery(n) &&
+                                             !std::exchange(c.is_observed, true))
             o->on_copy(n, map.shard_count(), c.engine.state);
 
         // The map lags behind the group by a moment, in which this node may have been added again.
-        if (!is_current || !is_removed(c.status, c.configuration, g))
+        bool const is_spare = c.is_older && g.leader != 0 && g.leader != options_.self;
+        if (!is_current || !(is_spare || is_removed(c.status, c.configuration, g)))
             c.removed_since.reset();
         else if (!c.removed_since)
             c.removed_since = world_.now();
         else if (world_.now() - *c.removed_since >= report_lifetime)
             return close(n, c, true);
 
-        if (c.change || g.identity == 0)
+        if (c.change || g.identity == 0 || c.is_held)
             return;
         auto request =
             is_current ? next_change(c.status, g, map) : hand_over_if_unheard(c.status, map);
@@ -311,7 +393,7 @@ private:
                 o.members.push_back(std::move(m));
         std::ranges::sort(o.members, {}, &member_address::id);
         o.connections = connections_;
-        o.joins = g.identity;
+        o.joins = map ? identity_to_join(n, *map) : 0;
         o.log = log_;
         o.memory = options_.memory;
         o.network.on_event = nullptr; // The node's own link passes them on, once.
@@ -341,14 +423,28 @@ private:
     void open(group_number n, shard_copy& c, shard_map const& map)
     {
         auto o = options_of(n, *map.group(n), &map);
+        c.joins = o.joins;
+        bool const inherits = inheritance(n, map) && c.alone_as != c.joins;
         c.founders = o.joins == 0 ? o.members.size() : 0;
         if (n == map_group)
             c.store = make_coordination_engine(world_, o);
         c.engine = c.store ? c.store->group() : make_replicated_engine(world_, o, types_);
         c.at = phase::opening;
-        auto done = on_loop([this, n](error_code ec, replicated_report const& report) {
+        c.is_held = must_hold(n, c, map);
+        c.engine.group->hold(c.is_held);
+        if (inherits)
+            c.engine.group->continue_alone(c.joins);
+        auto done = on_loop([this, n, inherits, was_recovered = map.recovery(n) != nullptr](
+                                error_code ec, replicated_report const& report) {
             auto& opened = all_.at(n);
             opened.at = ec ? phase::closed : phase::open;
+            if (inherits ? ec == errc::closed : was_recovered && ec == errc::wrong_cluster) {
+                release(n, opened);
+                opened = {.joins = opened.joins,
+                          .is_superseded = !inherits,
+                          .alone_as = inherits ? opened.joins : 0};
+                return wake_();
+            }
             opened.failure = explanation_of(ec).empty()
                                  ? explained(ec, name_of_group(n) + ": " + report.detail)
                                  : ec;
@@ -372,15 +468,9 @@ private:
             bool const deletes =
                 has_left && closed.engine.group->configuration_index() == closed.configuration;
             release(n, closed);
-            closed = {.at = deletes ? phase::busy : phase::closed};
+            closed = {.is_older = closed.is_older};
             if (deletes)
-                delete_directory(name_of_group(n), [this, n](error_code ec) {
-                    has_unused_records_ = true;
-                    if (ec)
-                        all_.at(n) = {.failure = ec, .retry_at = world_.now() + retry_interval};
-                    else
-                        all_.erase(n);
-                });
+                delete_copy(n, closed);
             wake_();
         });
         c.engine.state->close(make_arriving<>(std::move(done), executor_));
@@ -398,6 +488,20 @@ private:
     }
 
     // -- freeing the disk
+
+    void delete_copy(group_number n, shard_copy& c)
+    {
+        c.at = phase::busy;
+        delete_directory(name_of_group(n), [this, n](error_code ec) {
+            has_unused_records_ = true;
+            if (ec)
+                all_.at(n) = {.is_older = all_.at(n).is_older,
+                              .failure = ec,
+                              .retry_at = world_.now() + retry_interval};
+            else
+                all_.erase(n);
+        });
+    }
 
     template <class F>
     void delete_directory(std::string name, F then)
@@ -459,6 +563,8 @@ private:
     std::map<group_number, shard_copy> all_;
     std::weak_ptr<copy_observer> observer_;
     std::uint64_t elections_ = 0;
+    std::uint64_t stored_era_ = 0;
+    bool is_admitted_ = true;
     bool has_unused_records_ = true;     ///< A crash may have followed a deletion.
     std::optional<time_point> sweep_at_; ///< A deletion has left files.
     bool is_deleting_log_ = false, is_sweeping_ = false, is_abandoned_ = false;

@@ -95,7 +95,8 @@ inline shard_copy const* voting_copy(shard_map const& map, group_number n, membe
 {
     auto const own = copies.find(n);
     bool const knows = own != copies.end() && own->second.at == shard_copy::phase::open &&
-                       !own->second.has_stopped() && has_node(map.shards[n].voters, self);
+                       !own->second.has_stopped() && !own->second.is_held &&
+                       has_node(map.shards[n].voters, self);
     return knows ? &own->second : nullptr;
 }
 

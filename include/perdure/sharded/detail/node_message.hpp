@@ -192,11 +192,17 @@ void fields(auto& io, is<keeper_view> auto& v)
     io(v.nodes, v.leaders, v.stopped);
 }
 
+void fields(auto& io, is<group_recovery> auto& r)
+{
+    io(r.group, r.heir, r.former, r.identity);
+}
+
 void additions(auto& io, is<shard_map> auto& m)
 {
     io(m.placement, m.drained, m.awaited, m.stopped);
     for (auto& n : m.nodes)
         io(n.own_address, n.stamp, n.has_rival, n.facts.has_backup, n.facts.backup_age_s);
+    io(m.has_forgotten_drains, m.recoveries);
 }
 void additions(auto& io, is<node_report> auto& r)
 {

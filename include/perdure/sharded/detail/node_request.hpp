@@ -87,7 +87,8 @@ inline bool is_in_effect(shard_map const& map, node_request const& c)
     auto const* const n = map.node(c.node.id);
     if (c.what == node_request::kind::drain)
         return n ? n->is_draining
-                 : !map.has_additions || std::ranges::contains(map.drained, c.node.id);
+                 : !map.has_additions || map.has_forgotten_drains ||
+                       std::ranges::contains(map.drained, c.node.id);
     if (c.what == node_request::kind::rebalance)
         return map.placement == placement_version::even;
     if (c.what == node_request::kind::set_weight)

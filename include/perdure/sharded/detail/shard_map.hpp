@@ -114,9 +114,27 @@ struct mapped_group : group_facts {
     friend bool operator==(mapped_group const&, mapped_group const&) = default;
 };
 
+/// An operator has let one copy continue, because the group had lost its majority.
+struct group_recovery {
+    group_number group = 0;
+    member_id heir = 0;       ///< The node of that copy.
+    std::uint64_t former = 0; ///< The identity that the group gives up.
+    /// The one that it takes. 0 for the map's group, which the heir founds anew.
+    std::uint64_t identity = 0;
+
+    friend bool operator==(group_recovery const&, group_recovery const&) = default;
+};
+
+/// A recovery lets the map's version leap to a later era, which no planner of the former groups reaches.
+inline constexpr std::uint64_t versions_in_era = std::uint64_t{1} << 40;
+constexpr std::uint64_t era_of(std::uint64_t version) noexcept
+{
+    return version / versions_in_era;
+}
+
 /* The map of a sharded state: the nodes, where each shard is, and where it goes next.
  *
- * It is one value in a coordination, and only the planner writes it. Only the identities are facts
+ * It is one value in a coordination, which the planner writes. Only the identities are facts
  * that safety depends on. A stale copy of the rest sends a call to the wrong node, which refuses it.
  *
  * Invariants (is_valid):
@@ -144,6 +162,8 @@ struct shard_map {
     std::vector<member_id> drained{};    ///< The nodes that have left, the latest one last.
     node_ids awaited{};                  ///< Moves wait for these nodes, which take no copy now.
     std::vector<group_number> stopped{}; ///< The shards whose running copies have all stopped.
+    bool has_forgotten_drains = false;   ///< `drained` may lack some, which 0.8.0 has completed.
+    std::vector<group_recovery> recoveries{}; ///< The last one of each group, in ascending order.
 
     std::uint32_t shard_count() const noexcept { return static_cast<std::uint32_t>(shards.size()); }
 
@@ -167,6 +187,18 @@ struct shard_map {
     mapped_group* group(group_number n)
     {
         return const_cast<mapped_group*>(static_cast<shard_map const&>(*this).group(n));
+    }
+    /// Null if the group has had none.
+    group_recovery const* recovery(group_number n) const
+    {
+        auto const at = std::ranges::lower_bound(recoveries, n, {}, &group_recovery::group);
+        return at != recoveries.end() && at->group == n ? &*at : nullptr;
+    }
+    /// Null unless the group waits for its heir.
+    group_recovery const* pending_recovery(group_number n) const
+    {
+        auto const* const r = recovery(n);
+        return r && group(n)->identity == (n == map_group ? 0 : r->former) ? r : nullptr;
     }
     /// The numbers of all groups. The map's comes first, because the others cannot move without it.
     std::vector<group_number> groups() const
@@ -194,6 +226,8 @@ struct shard_map {
                shards.size() <= shards_max && nodes.size() <= sharded_nodes_max &&
                ascends(nodes, &mapped_node::id) && is_sound(keepers) &&
                std::ranges::all_of(shards, is_sound) && ascends(stopped, std::identity()) &&
+               ascends(recoveries, &group_recovery::group) &&
+               std::ranges::all_of(recoveries, [this](auto const& r) { return group(r.group); }) &&
                (stopped.empty() || stopped.back() < shards.size()) &&
                std::ranges::all_of(awaited, [this](member_id id) { return node(id); });
     }

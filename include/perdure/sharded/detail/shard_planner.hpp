@@ -36,7 +36,7 @@ namespace perdure::detail {
  * a step is safe. The planner itself keeps only timers, so another node can take over at any time.
  *
  * Invariants:
- * 1. A recorded identity never changes, and a group's configuration never goes back.
+ * 1. Only a group_recovery changes a recorded identity, or lets a configuration go back.
  * 2. A move replaces, adds or removes one member of a settled group that has a leader.
  * 3. A node leaves the map only when no group involves it.
  */
@@ -53,7 +53,8 @@ public:
                    std::span<node_request const> changes)
     {
         now_ = reports.clock();
-        map.has_additions = true;
+        if (!std::exchange(map.has_additions, true))
+            map.has_forgotten_drains = map.nodes_version != 0;
         note_facts(map, reports);
         for (auto const& c : changes)
             change_nodes(map, c);

@@ -142,7 +142,8 @@ public:
                 continue;
             if (std::exchange(r.was_used, false) || r.client->has_calls())
                 r.used_at = now;
-            if (now - r.used_at > client_lifetime)
+            if (now - r.used_at > client_lifetime ||
+                (r.identity != map_->shards[n].identity && !r.client->has_calls()))
                 std::exchange(r.client, nullptr)->abandon();
             else if (before != map_ && members_of(*before, n) != members_of(*map_, n))
                 set_members(*r.client, n);
@@ -185,7 +186,8 @@ private:
     struct route {
         std::shared_ptr<state_engine> copy;
         std::shared_ptr<client_engine> client;
-        bool was_used = false; ///< The client, since the last step.
+        std::uint64_t identity = 0; ///< Of the client's group, which a recovery replaces.
+        bool was_used = false;      ///< The client, since the last step.
         time_point used_at{};
     };
     struct waiting_call {
@@ -217,6 +219,8 @@ private:
         auto& r = routes_[n];
         if (r.copy)
             return &r;
+        if (r.client && r.identity != map_->shards[n].identity)
+            return nullptr;
         if (!r.client) {
             replicated_client_options o{.members = members_of(*map_, n),
                                         .group = name_within(options_, name_of_group(n)),
@@ -230,6 +234,7 @@ private:
                                     [this](auto const& m) { return m.id == options_.self; }))
                 return nullptr;
             o.network.on_event = nullptr;
+            r.identity = o.identity;
             r.client = make_client_engine(world_, o, types_);
             r.client->share_limit(limit_, n);
             set_members(*r.client, n);

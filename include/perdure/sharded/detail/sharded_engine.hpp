@@ -81,6 +81,7 @@ public:
     /// Calls `f` with the number of shards, as soon as that is known.
     virtual void count_shards(std::function<void(error_code, std::uint32_t)> f) = 0;
     virtual void change(node_request, waiting<>) = 0;
+    virtual void recover(std::vector<member_id> lost, waiting<recovered_shards>) = 0;
 
     virtual sharded_status status() = 0;
     virtual node_measurements measurements() const = 0;

@@ -22,10 +22,12 @@
 #include <perdure/sharded/detail/copy_survey.hpp>
 #include <perdure/sharded/detail/map_keeper.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
+#include <perdure/sharded/detail/node_admission.hpp>
 #include <perdure/sharded/detail/node_copies.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_health.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
+#include <perdure/sharded/detail/node_roll.hpp>
 #include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/detail/shard_planner.hpp>
@@ -66,11 +68,13 @@ namespace perdure::detail {
  *         ^            |
  *         '- map_keeper (with the shard_planner, on one node)
  *
+ * The node_roll brings maps too, at a start and in a recovery.
  * Calls never wait for a step, once their shard has a route. No part calls the program's code.
  */
 template <class World>
 class sharded_runner final : public sharded_engine,
                              private node_listener,
+                             private roll_host,
                              public driver<sharded_runner<World>, World> {
     using base = driver<sharded_runner, World>;
     using base::executor_, base::on_loop, base::world_;
@@ -82,6 +86,8 @@ public:
           options_(std::move(options)),
           first_(first_map(options_)),
           link_(world, options_, first_.keepers.wanted, *this),
+          roll_(world, options_, link_,
+                options_.self == 0 ? nullptr : static_cast<roll_host*>(this)),
           router_(world, options_, types),
           meter_(new_shared<call_meter<World>>(world)),
           apply_version_(types.forms().apply),
@@ -163,6 +169,20 @@ public:
         link_.change(std::move(c), std::move(caller));
     }
 
+    void recover(std::vector<member_id> lost, waiting<recovered_shards> caller) override
+    {
+        if (auto const ec = life_.refusal())
+            return caller->complete_all(ec, {});
+        roll_.recover(
+            std::move(lost), true, [caller] { return !caller->empty(); },
+            [caller](error_code ec, recovery_verdict const& v) {
+                recovered_shards shards{v.continued, v.missing};
+                std::erase(shards.continued, map_group);
+                caller->complete_all(ec, std::move(shards));
+            });
+        wake();
+    }
+
     sharded_status status() override
     {
         auto s = link_.map() ? status_of(*known_map(), link_.is_current()) : sharded_status();
@@ -229,8 +249,10 @@ private:
         first_.is_restored = found.is_restored;
         founding_ = founding_digest(first_);
         stored_version_ = found.map ? found.map->version : 0;
-        if (auto const* const own = found.map ? found.map->node(options_.self) : nullptr)
-            stamp_ = std::max<std::uint64_t>(own->stamp, 1);
+        copies_->on_map_stored(stored_version_);
+        auto const* const own = found.map ? found.map->node(options_.self) : nullptr;
+        stamp_ = own ? std::max<std::uint64_t>(own->stamp, 1) : 0;
+        admission_ = node_admission(options_.self, own ? own->stamp : 0, time_to_connect());
         if (auto const conflict = found.map ? conflict_of_shards(options_, *found.map) : "";
             !conflict.empty())
             return end(explained(asio::error::invalid_argument, "this node, which " + conflict));
@@ -238,6 +260,8 @@ private:
             return end(explained(errc::wrong_cluster, "the directory " + options_.directory +
                                                           ", whose cluster `joins` does not name"));
         if (auto const ec = link_.open())
+            return end(ec);
+        if (auto const ec = roll_.open())
             return end(ec);
         started_at_ = world_.now();
         step();
@@ -280,6 +304,7 @@ private:
         router_.abandon();
         keeper_->stop();
         copies_->abandon();
+        roll_.stop(is_abandoned ? ec : errc::closed);
         link_.stop(is_abandoned ? ec : errc::closed);
         lock_ = nullptr;
         if (auto const caller = std::exchange(opener_, nullptr))
@@ -303,16 +328,40 @@ private:
     }
     void on_report(member_id from, peer_rights rights, node_report const& r) override
     {
+        if (link_.map() && era_of(r.version) > era_of(link_.map()->version))
+            roll_.ask(from);
         if (!keeper_->has_ended())
             keeper_->on_report(from, rights, r);
     }
     void on_left(member_id id) override { keeper_->on_left(id); }
+
+    std::optional<roll_answer> answer_roll(member_id caller, bool wants_copies) const override
+    {
+        if (wants_copies && (!life_.is(phase::open) || copies_->is_busy()))
+            return std::nullopt;
+        auto const* const n = link_.map()->node(caller);
+        return roll_answer{.stamp = n ? keeper_->stamp_of(*n) : 0,
+                           .is_planner = keeper_->is_planning(),
+                           .copies =
+                               wants_copies ? copies_->standings() : std::vector<copy_standing>()};
+    }
+    void on_roll_answer(member_id from, roll_answer const& a) override
+    {
+        bool const was_older = admission_.is_older();
+        admission_.on_answer(from, a.stamp, a.is_planner);
+        if (admission_.is_older() && !was_older)
+            copies_->distrust_all();
+        is_stamp_due_ =
+            is_stamp_due_ || a.stamp > stamp_; // An empty disk must overtake its former one.
+        wake();
+    }
 
     void step()
     {
         stepped_at_ = world_.now();
         if (life_.is(phase::closing) || opening_failure_)
             return step_towards_end();
+        roll_.step(step_admission());
         auto const map = link_.map();
         bool const founds = !map && missing_founders().empty();
         if (options_.self != 0) {
@@ -333,8 +382,9 @@ private:
             complete_opening();
         if (life_.is(phase::open))
             check_health();
-        bool const is_busy =
-            !map || link_.is_busy() || router_.has_waiting_calls() || has_unsettled_copy(*map);
+        bool const is_busy = !map || link_.is_busy() || roll_.is_busy() ||
+                             !admission_.is_admitted() || router_.has_waiting_calls() ||
+                             has_unsettled_copy(*map);
         schedule(is_busy ? busy_step : std::chrono::milliseconds(report_interval));
     }
 
@@ -388,6 +438,34 @@ private:
 
     // -- this node in the map
 
+    /// The time in which a running node dials this one again.
+    std::chrono::nanoseconds time_to_connect() const
+    {
+        return options_.network.retry_max + std::chrono::milliseconds(report_interval) / 2;
+    }
+
+    /// @returns the nodes to ask.
+    node_ids step_admission()
+    {
+        if (options_.self == 0 || !link_.map())
+            return {};
+        auto const peers = link_.peers().status();
+        auto const asked = admission_.step(
+            *link_.map(), link_.is_current(),
+            std::ranges::contains(peers, true, &peer_link_status::connected),
+            std::ranges::any_of(peers,
+                                [](peer_link_status const& p) {
+                                    return !p.connected && p.cause == errc::duplicate_member;
+                                }),
+            world_.now());
+        copies_->admit(admission_.is_admitted());
+        if (admission_.is_older() && !copies_->has_older()) {
+            admission_.on_renewed();
+            is_stamp_due_ = true;
+        }
+        return asked;
+    }
+
     void follow_membership()
     {
         auto const* const map = link_.map().get();
@@ -421,8 +499,7 @@ private:
             (has_shards_ && !first_.is_restored))
             return false;
         return listed_node(options_, options_.self)->address.ends_with(":0") ||
-               world_.now() - link_.called_at() >=
-                   options_.network.retry_max + std::chrono::milliseconds(report_interval) / 2;
+               world_.now() - link_.called_at() >= time_to_connect();
     }
     /// The first nodes that are not ready to found the same cluster as this one.
     node_ids missing_founders() const
@@ -444,7 +521,8 @@ private:
             return has_reason && has_node(keepers.wanted, self) ? users_store_ : nullptr;
         }
         auto const own = copies_->all().find(map_group);
-        if (own == copies_->all().end() || own->second.at != shard_copy::phase::open)
+        if (own == copies_->all().end() || own->second.at != shard_copy::phase::open ||
+            own->second.is_held)
             return nullptr;
         auto const& s = own->second.status;
         auto const votes = [&s](member_id id) {
@@ -459,21 +537,42 @@ private:
         return votes(self) && !is_relieved ? own->second.store : nullptr;
     }
 
+    /// The sum of the other nodes' stamps. A keeper stores them, because after a restart it may be
+    /// the only witness against an older disk.
+    std::uint64_t witnessed_stamps() const
+    {
+        std::uint64_t sum = 0;
+        for (auto const& n : link_.map()->nodes)
+            sum += n.id == options_.self ? 0 : keeper_->stamp_of(n);
+        return sum;
+    }
+
     /// The file lets a restarted node serve while the map's store is away. If a write fails, the
-    /// next step tries again. Each write raises the disk's stamp, so a process that the map does not
-    /// know at this address writes none.
+    /// next step tries again. A change raises the disk's stamp, unless this process may be a copy.
     void store_map()
     {
-        if (is_storing_ || !link_.map() || world_.now() < next_store_ ||
-            (link_.map()->version == stored_version_ && !is_stamp_due_))
+        if (is_storing_ || !link_.map() || world_.now() < next_store_)
+            return;
+        bool const has_changed = link_.map()->version != stored_version_ || is_stamp_due_;
+        if (!has_changed &&
+            (world_.now() < next_store_ + report_interval || witnessed_stamps() == stored_stamps_))
             return;
         auto map = *link_.map();
         auto* const own = map.has_additions ? map.node(options_.self) : nullptr;
-        if (own && !own->own_address.empty() &&
-            own->own_address != listed_node(options_, options_.self)->address)
+        bool const is_original =
+            own && admission_.is_admitted() && !admission_.is_older() &&
+            (own->own_address.empty() ||
+             own->own_address == listed_node(options_, options_.self)->address);
+        if (own && !is_original && (stamp_ == 0 || era_of(map.version) == era_of(stored_version_)))
             return;
+        stored_stamps_ = witnessed_stamps();
+        for (auto& n : map.nodes)
+            if (&n != own && map.has_additions)
+                n.stamp = keeper_->stamp_of(n);
         if (own)
-            own->stamp = (std::max)(own->stamp, stamp_) + 1;
+            own->stamp = is_original && has_changed
+                             ? (std::max)({own->stamp + 1, stamp_ + 1, admission_.next_stamp()})
+                             : stamp_;
         is_stamp_due_ = false;
         is_storing_ = true;
         next_store_ = world_.now() + std::chrono::milliseconds(report_interval) / 4;
@@ -491,6 +590,8 @@ private:
                     return;
                 stored_version_ = version;
                 stamp_ = stamp;
+                admission_.on_stored(stamp);
+                copies_->on_map_stored(version);
             });
     }
 
@@ -512,6 +613,12 @@ private:
         auto all = copy_problems(copies_->all(), link_.is_current() ? link_.map().get() : nullptr);
         if (link_.map())
             add_option_problems(options_, *link_.map(), all);
+        if (admission_.is_older())
+            all.push_back(make_problem(
+                problem_kind::duplicate_node,
+                "runs on an older copy of its disk, so its copies have no vote",
+                "stop it if the original exists; else it fetches each shard that has a leader, and "
+                "`perdure-ctl recover` continues the others"));
         coverage_.add_problem(all);
         return all;
     }
@@ -572,6 +679,12 @@ private:
             return make_problem(problem_kind::not_a_member, text + ", so it acts as a client",
                                 std::move(remedy));
         };
+        if (std::ranges::any_of(copies_->all(),
+                                [](auto const& c) { return c.second.is_superseded; }))
+            return problem(
+                "was given up in a recovery",
+                "its copies may have commands that the cluster has lost; to bring it back, "
+                "empty its directory, or add it, which deletes them");
         if (adds_itself()) {
             auto const why = objection_to_adding(map, *listed_node(options_, options_.self));
             return problem("is not added yet",
@@ -611,6 +724,8 @@ private:
     shard_map first_;            ///< The map that the options would found.
     std::uint64_t founding_ = 0; ///< Its digest.
     node_link<World> link_;
+    node_roll<World> roll_;
+    node_admission admission_{0, 0, {}};
     shard_router<World> router_;
     std::shared_ptr<call_meter<World>> meter_;
     std::uint8_t apply_version_;
@@ -634,6 +749,7 @@ private:
     std::uint64_t stamp_ = 0;          ///< Of the map in the directory. See mapped_node::stamp.
     bool is_stamp_due_ = false;        ///< The copies have changed since.
     std::uint64_t stored_version_ = 0; ///< Of the map in the directory.
+    std::uint64_t stored_stamps_ = 0;  ///< See witnessed_stamps().
     time_point next_store_{};
     std::optional<time_point> started_at_;
     time_point stepped_at_{};

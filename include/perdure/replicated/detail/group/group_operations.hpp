@@ -23,6 +23,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -111,6 +112,29 @@ public:
     }
 
     replicated_status status() const override { return health_.status(); }
+
+    void hold(bool is_held) override
+    {
+        parts_.stand_in = is_held ? parts_.world.entropy() | 1U : 0;
+        parts_.announce_identity();
+    }
+    log_reach reach() const override
+    {
+        auto const& replica = parts_.core.consensus();
+        auto const& log = replica.log();
+        auto last = (std::max)(log.base(), replica.point().index);
+        while (last < log.length() && log.at(last + 1).kind() != entry_kind::lost)
+            ++last;
+        auto const* const own = replica.known_members().find(parts_.options.self, log.disk());
+        return {log.accepted(), (std::min)(log.chosen(), last), last, own != nullptr,
+                own && own->role == member_role::voter && parts_.core.beginning().begun(),
+                replica.known_members().voters()};
+    }
+    void continue_alone(std::uint64_t identity) override
+    {
+        parts_.alone_as = identity;
+        parts_.options.joins = 0; // The disk has the former identity, or already the new one.
+    }
 
     // -- for the runner
 

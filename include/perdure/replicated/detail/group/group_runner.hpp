@@ -121,7 +121,7 @@ public:
                             .record_of(core_.snapshots().newest())
                             .value_or(parts_.log->next_position());
         first_needed_ = keeps_older() ? parts_.log->first_position() : first_recent_;
-        peers_.set_identity(parts_.options.joins);
+        peers_.set_identity(parts_.stand_in != 0 ? parts_.stand_in : parts_.options.joins);
         error_code ec;
         peers_.open(ec);
         if (ec)
@@ -423,7 +423,7 @@ private:
 
     void follow_members()
     {
-        peers_.set_identity(core_.identity() != 0 ? core_.identity() : parts_.options.joins);
+        parts_.announce_identity();
         connect_members(peers_, core_.consensus().members(), parts_.options);
         clients_->members_changed();
     }

@@ -10,6 +10,7 @@
 #include <perdure/replicated/detail/group/log/damaged_tail.hpp>
 #include <perdure/replicated/detail/group/log/log_place.hpp>
 #include <perdure/replicated/detail/group/membership/founding_mark.hpp>
+#include <perdure/replicated/detail/group/membership/lone_writer.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -52,6 +53,8 @@ public:
         auto const first = parts_.log->first_position();
         if (auto const ec = parts_.replay.begin(resume, first, *parts_.codec.types.state, report_))
             return done(ec);
+        if (lone_)
+            lone_->begin(resume, first);
         parts_.replay.limit_memory(
             (std::min)(parts_.options.consensus.bytes_kept, runner_->memory().opening_bytes()));
         if (parts_.codec.types.database)
@@ -120,6 +123,8 @@ public:
 
     void start(done_function done) override
     {
+        if (lone_)
+            return write_alone(done);
         if (parts_.replay.restored() && core_.identity() == 0)
             return found_restored(done);
         auto const runner = runner_; // `done` destroys this object.
@@ -196,7 +201,10 @@ private:
 
     void open_log(done_function const& done)
     {
-        parts_.log->open(runner_, guard([this, done](error_code ec, recovery_report const& found) {
+        std::weak_ptr<log_listener> listener = runner_;
+        if (parts_.alone_as != 0)
+            listener = lone_ = std::make_shared<lone_writer>(parts_.alone_as);
+        parts_.log->open(listener, guard([this, done](error_code ec, recovery_report const& found) {
                              report_.log = found;
                              if (ec || parts_.log->next_position() != 1)
                                  return done(ec);
@@ -241,8 +249,18 @@ private:
             parts_.replay.take(at, record, target_);
             if (is_first_pass)
                 core_.on_record(at, record.size());
+            if (is_first_pass && lone_ && !restored_log::owns(record))
+                lone_->take(at, record);
         });
         parts_.log->replay(first, std::move(take), std::move(ended));
+    }
+
+    void write_alone(done_function const& done)
+    {
+        lone_->write(*parts_.log, guard([this, done](error_code ec) {
+            run_on(parts_.world.get_executor(),
+                   guard([done, ec] { done(ec ? ec : error_code(errc::closed)); }));
+        }));
     }
 
     /// See restored_log.
@@ -260,6 +278,7 @@ private:
 
     std::shared_ptr<group_runner<World>> runner_;
     ignored_options ignored_;
+    std::shared_ptr<lone_writer> lone_; ///< Null in an ordinary opening.
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
     bool is_shared_ = false;    ///< The records are in a shared log.

@@ -57,6 +57,11 @@ struct member_parts {
     /// Leases must expire while the machine is suspended.
     time_point now() const { return world.now_with_suspend(); }
     bool disk_is_full() const { return log && log->is_full(); }
+    void announce_identity()
+    {
+        auto const own = core.identity() != 0 ? core.identity() : options.joins;
+        peers->set_identity(stand_in != 0 ? stand_in : own);
+    }
 
     World world;
     replicated_options options;
@@ -68,6 +73,8 @@ struct member_parts {
     /// replica_core::as_of() when the state last had all entries that the replica had given out.
     time_point state_as_of = (time_point::min)();
     member_state* owner = nullptr; ///< From the opening on, and null again once it is gone.
+    std::uint64_t stand_in = 0;    ///< The identity that it shows while it is held; else 0.
+    std::uint64_t alone_as = 0;    ///< See replicated_group::continue_alone; else 0.
 };
 
 } // namespace perdure::detail

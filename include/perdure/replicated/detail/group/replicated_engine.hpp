@@ -9,6 +9,7 @@
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/group/health/leader_watch.hpp>
 #include <perdure/replicated/detail/group/membership/change_request.hpp>
+#include <perdure/replicated/detail/group/membership/log_reach.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/report.hpp>
 #include <perdure/replicated/status.hpp>
@@ -43,6 +44,15 @@ public:
     virtual std::uint64_t identity() const = 0;
     /// The entry of the committed configuration whose members status() lists; 0: there is none.
     virtual log_index configuration_index() const = 0;
+
+    // -- for the copies of a sharded state
+
+    /// While it is held, a member talks to nobody who knows the group's identity, so it has no vote.
+    virtual void hold(bool) = 0;
+    virtual log_reach reach() const = 0;
+    /// Call it before open(). That then only makes this disk the sole member of a new group, as
+    /// lone_member does, and ends with errc::closed. Precondition: the identity is odd.
+    virtual void continue_alone(std::uint64_t identity) = 0;
 
     // -- for named states in the same group
 
