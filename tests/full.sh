@@ -32,6 +32,7 @@ month | the manual's recipes on ordinary days | tests/run.sh month/all
 system wal snapshot durable databases replicated | power cuts under real file systems | tests/system/power_cuts/run.sh
 system replicated | network faults on hosts with real TCP | tests/system/network/run.sh
 system replicated | the tutorial on three hosts, and strangers | tests/system/network/access.sh
+system sharded | a cluster that grows, loses nodes and is restored | scripts/versitygw_install.sh && tests/system/network/cluster.sh
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
