@@ -3,13 +3,13 @@
 
 // A part of a backup, whose checksum is made right: whatever the bytes, they are refused, or are records that can be merged and read again.
 //
-// Input: a part, a manifest, watermarks or the catalogue of an object store, without its checksum.
+// Input: a part, a manifest, a journal's head or the catalogue of an object store, without its checksum.
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/backup/detail/backup_part.hpp>
 #include <perdure/backup/detail/lease_watch.hpp>
-#include <perdure/sharded/detail/watermarks.hpp>
+#include <perdure/sharded/detail/backup_journal_head.hpp>
 #include <perdure/snapshot/detail/objects/object_catalogue.hpp>
 
 #include <vector>
@@ -52,9 +52,9 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         auto const again = detail::backup_manifest::decode(m.encode(), ec);
         fuzz::require(!ec && again.facts == m.facts, "a manifest can be stored again");
     }
-    if (auto const w = detail::watermarks::decode(part, ec); !ec)
-        fuzz::require(detail::watermarks::decode(w.encode(), ec) == w && !ec,
-                      "watermarks can be stored again");
+    if (auto const w = detail::journal_head::decode(part, ec); !ec)
+        fuzz::require(detail::journal_head::decode(w.encode(), ec) == w && !ec,
+                      "a journal's head can be stored again");
     if (auto const c = decode_object_catalogue(part, ec); !ec)
         fuzz::require(decode_object_catalogue(encode_object_catalogue(c), ec) == c && !ec,
                       "a catalogue can be stored again");

@@ -1,20 +1,26 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The backup of a cluster as one thing: its age, and how far a restore may trust it.
+// The backup of a cluster as one thing: its requests, its age, and how far a restore may trust it.
 
 #include "fleet.hpp"
 #include "support/hex.hpp"
 #include "support/local_objects.hpp"
+#include <perdure/backup/detail/backup_engine.hpp>
 #include <perdure/metrics.hpp>
+#include <perdure/sharded/detail/backup_journal.hpp>
+#include <perdure/sharded/detail/backup_pace.hpp>
 #include <perdure/sharded/detail/backup_survey.hpp>
+#include <perdure/sharded/detail/backup_sweeper.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/snapshot/object_backend.hpp>
+#include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -35,13 +41,67 @@ using perdure::restore_point;
 
 constexpr std::uint32_t backed_shards = 6;
 
+/// The backup of perdure 0.8: each shard sends its own objects, and reads no journal.
+struct backup_of_0_8 final : perdure::detail::copy_observer {
+    backup_of_0_8(world const& w, perdure::detail::shard_connector c, perdure::backup_options o)
+        : jobs(perdure::detail::erase_source<world>(w)),
+          connect(std::move(c)),
+          options(std::move(o))
+    {
+    }
+    void on_copy(std::uint32_t shard, std::uint32_t shards,
+                 std::shared_ptr<perdure::detail::state_engine> const& state) override
+    {
+        using namespace perdure::detail;
+        all.erase(shard);
+        if (!state)
+            return;
+        storage_factory storage = [c = connect, name = backup_name(shard, shards)] {
+            return c(name);
+        };
+        auto own = options;
+        auto const& made = all[shard] = make_backup_engine(jobs, state, storage, own);
+        made->open(make_waiting<>([](error_code) {}, made->executor()));
+    }
+    perdure::detail::node_backup_status step(member_id, perdure::detail::shard_map const&) override
+    {
+        return {};
+    }
+
+    perdure::detail::any_world jobs;
+    perdure::detail::shard_connector connect;
+    perdure::backup_options options;
+    std::map<std::uint32_t, perdure::detail::owned_engine<perdure::detail::backup_engine>> all;
+};
+
+/// Today's backup on a node whose map shows a peer of perdure 0.8.
+struct backup_among_0_8 final : perdure::detail::copy_observer {
+    void on_copy(std::uint32_t shard, std::uint32_t shards,
+                 std::shared_ptr<perdure::detail::state_engine> const& state) override
+    {
+        inner->on_copy(shard, shards, state);
+    }
+    perdure::detail::node_backup_status step(member_id self,
+                                             perdure::detail::shard_map const& map) override
+    {
+        auto old = map;
+        old.nodes.back().own_address.clear();
+        return inner->step(self, old);
+    }
+
+    std::shared_ptr<perdure::detail::shard_backups> inner;
+};
+
 /// Three nodes that back up to one object store.
 struct backed_fleet {
     explicit backed_fleet(std::set<member_id> without_backup = {},
-                          std::chrono::nanoseconds every = 1s)
+                          std::chrono::nanoseconds every = 1s,
+                          std::function<void(backed_fleet&)> const& prepare = {})
         : without(std::move(without_backup))
     {
         options.every = every;
+        if (prepare)
+            prepare(*this);
         f.after_construction = [this](world const& w, meters& node) { return backup_of(w, node); };
         f.found(3);
         await_even_leaders();
@@ -65,13 +125,61 @@ struct backed_fleet {
             return nullptr;
         auto own = options;
         own.unix_time_ms = [this, self] { return now() + (ahead.contains(self) ? 3'600'000 : 0); };
-        return std::make_shared<perdure::basic_sharded_backup<world>>(w, node, storage(), own);
+        if (!of_0_8.contains(self) && !has_peer_of_0_8)
+            return std::make_shared<perdure::basic_sharded_backup<world>>(w, node, storage(), own);
+        auto const connect = perdure::detail::connector_of(storage());
+        std::shared_ptr<perdure::detail::copy_observer> made;
+        if (of_0_8.contains(self)) {
+            made = std::make_shared<backup_of_0_8>(w, connect, own);
+        } else {
+            auto const wrapper = std::make_shared<backup_among_0_8>();
+            wrapper->inner = perdure::detail::make_shard_backups(
+                perdure::detail::erase_source<world>(w), connect, own);
+            made = wrapper;
+        }
+        engine_of(node)->observe(made);
+        return made;
+    }
+
+    /// The keys in the store that begin so, without catalogues.
+    std::size_t objects_in(std::string const& prefix) const
+    {
+        return static_cast<std::size_t>(std::ranges::count_if(store->objects, [&](auto const& o) {
+            return o.first.starts_with(prefix) && !o.first.ends_with("catalogue");
+        }));
+    }
+    /// The runs in all journals.
+    std::size_t runs() const
+    {
+        using namespace perdure::detail;
+        auto const connect = connector_of(storage());
+        error_code ec;
+        std::size_t count = 0;
+        for (auto const& j : backup_index::of(connect("cluster/")->list(ec)).journals)
+            for (auto const& [number, all] :
+                 backup_journal::read(
+                     *connect(j.storage_name()), [](auto) { return false; }, ec)
+                     .objects)
+                count += all.size();
+        REQUIRE(!ec);
+        return count;
+    }
+    /// Leaves what perdure 0.8 reads.
+    void forget_journals() const
+    {
+        std::erase_if(store->objects, [](auto const& o) { return !o.first.starts_with("shard-"); });
+    }
+    void kill_all()
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            f.machines.kill(fleet::name(id));
     }
 
     void await_even_leaders()
     {
         f.settle();
-        f.await([this] { return led_by(1).size() == 2 && led_by(3).size() == 2; });
+        if (f.options.shards == backed_shards)
+            f.await([this] { return led_by(1).size() == 2 && led_by(3).size() == 2; });
     }
     std::vector<std::uint32_t> led_by(member_id id)
     {
@@ -102,6 +210,8 @@ struct backed_fleet {
     std::shared_ptr<test::object_store> store = std::make_shared<test::object_store>();
     std::set<member_id> without;
     std::set<member_id> ahead; ///< Their clocks, by an hour.
+    std::set<member_id> of_0_8;
+    bool has_peer_of_0_8 = false;
     perdure::backup_options options;
     fleet f{backed_shards};
 };
@@ -111,6 +221,8 @@ struct restored_fleet {
     explicit restored_fleet(backed_fleet const& from, restore_point const& to = {},
                             member_id nodes = 1, bool backs_up = false)
     {
+        f.options.shards = from.f.options.shards;
+        f.options.storage = from.f.options.storage;
         f.before_construction = [&](world const& w, perdure::sharded_options const& o) {
             try {
                 done[o.self] = perdure::restore_shards<world>(
@@ -276,8 +388,7 @@ TEST_CASE("sharded backup: idle shards do not lag, wherever they move, and cost 
     auto const writes = b.store->version;
     auto const objects = b.store->objects.size();
     b.f.machines.run_for(5min);
-    CHECK(b.store->version - writes <=
-          3ULL * 5 * 3); // The object, and two changes of its catalogue.
+    CHECK(b.store->version - writes <= 3ULL * 5 * 2); // The object, and its catalogue.
     CHECK(b.store->objects.size() == objects);
 
     b.f.start(4);
@@ -363,7 +474,7 @@ TEST_CASE("sharded backup: a restored node founds nothing with one of perdure 0.
 
 TEST_CASE("sharded backup: a long interval is no lag")
 {
-    backed_fleet b({}, 10min);
+    backed_fleet b({}, 10min, [](auto& old) { old.has_peer_of_0_8 = true; });
     b.f.machines.run_for(1min);
     b.add_to(0);
     b.f.machines.run_for(5min);
@@ -378,7 +489,7 @@ TEST_CASE("sharded backup: a restore notices what the storage lacks")
     b.f.machines.run_for(3min);
     auto const old = b.store->objects;
     b.add_to(4);
-    b.f.machines.run_for(15s);
+    b.f.machines.run_for(13min); // The shards' own storages get all records.
     auto const go_back = [&](std::string const& prefix, auto const& to) {
         std::erase_if(b.store->objects, [&](auto const& o) { return o.first.starts_with(prefix); });
         for (auto const& o : to)
@@ -389,6 +500,21 @@ TEST_CASE("sharded backup: a restore notices what the storage lacks")
     {
         go_back("shard-4-", old);
         CHECK_THAT(restored_fleet(b).refusal, Catch::Contains("shard 4 lags"));
+    }
+    SECTION("an object in the middle of a journal")
+    {
+        b.add_to(4);
+        b.f.machines.run_for(70s);
+        auto const prefix = "node-" + std::to_string(b.f[1].status().shards.at(4).leader);
+        REQUIRE(b.objects_in(prefix) == 2);
+        auto const oldest = std::ranges::min_element(b.store->objects, {}, [&](auto const& o) {
+            return std::pair(!o.first.starts_with(prefix), o.second.version);
+        });
+        b.store->objects.erase(oldest);
+        CHECK_THAT(restored_fleet(b).refusal, Catch::Contains(prefix));
+        restored_fleet accepted(b, {.accepts_lag = true});
+        CHECK(accepted.sum() == 7);
+        CHECK(accepted.done[1].lagging == std::vector<std::uint32_t>{4});
     }
     SECTION("sound watermarks")
     {
@@ -424,7 +550,7 @@ TEST_CASE("sharded backup: a frozen leader claims nothing that its successor has
     b.f.machines.run_for(30s);
     auto const connect = perdure::detail::connector_of(b.storage());
     perdure::detail::backup_survey survey(connect);
-    survey.read_shards(backed_shards, {});
+    survey.read_shards(backed_shards, {}, [](auto) { return true; });
     for (auto const n : led) {
         CHECK(survey.shards().at(n).reached_ms > replaced - 70'000);
         CHECK(survey.shards().at(n).reached_ms < replaced);
@@ -446,7 +572,8 @@ TEST_CASE("sharded backup: a drill writes nothing, and a recovery keeps the old 
     r.f.fill(1, 1);
     r.f.machines.run_for(90s);
     CHECK((b.store->version != writes) == continues);
-    CHECK(r.f.problem(1, problem_kind::backup_failed).empty() == continues);
+    for (member_id id = 1; id <= 3; ++id)
+        CHECK(r.f.problem(id, problem_kind::backup_failed).empty() == continues);
     CHECK(restored_fleet(b).sum() == (continues ? 7 : 6));
     restored_fleet first(b, {.history = 1});
     CHECK(first.sum() == 6);
@@ -472,17 +599,336 @@ TEST_CASE("sharded backup: all nodes see an outage of the storage, and watermark
     CHECK(restored_fleet(b, {.unix_ms = b.now() - 31'000}).sum() == 1);
 }
 
-TEST_CASE("sharded backup: watermarks keep their bytes")
+TEST_CASE("sharded backup: 64 busy shards cost two PUTs a second for each node")
 {
-    using perdure::detail::watermarks;
-    watermarks const all{1000, {{7, {0x44, 9, 0x0102}}}};
+    backed_fleet b({}, 1s, [](auto& many) { many.f.options.shards = 64; });
+    b.f.machines.run_for(15s);
+    auto const puts = b.store->version;
+    auto const began = b.f.machines.now();
+    long sent = 0, succeeded = 0;
+    std::size_t objects = 0;
+    for (int second = 0; second != 30; ++second) {
+        for (std::uint32_t n = 0; n != 64; ++n, ++sent)
+            b.f[1].async_execute(perdure::shard_key::of_shard(n), "t", 1,
+                                 [&succeeded](error_code ec, long) { succeeded += ec ? 0 : 1; });
+        b.f.machines.run_for(1s);
+        objects = std::max(objects, b.objects_in("node-"));
+        for (member_id id = 1; id <= 3; ++id)
+            CHECK(b.f[id].status().backup_age < 1500ms);
+    }
+    REQUIRE(succeeded == sent);
+    REQUIRE(b.f.machines.now() - began == 30s);
+    CHECK(b.store->version - puts <= 3ULL * 30 * 2);
+    CHECK(objects <= 3UL * 5);
+    b.f.machines.run_for(1100ms);
+    b.kill_all();
+    CHECK(restored_fleet(b).sum() == sent);
+}
+
+TEST_CASE("sharded backup: the pace stays at two PUTs a second while shards send what they hold")
+{
+    using perdure::detail::backup_pace, perdure::detail::backup_tail;
+    std::uint32_t const shards = GENERATE(1U, 64U, 500U);
+    backup_pace pace({});
+    perdure::time_point now{};
+    std::map<std::uint32_t, backup_tail> tails;
+    for (std::uint32_t n = 0; n != shards; ++n)
+        tails[n] = {.fresh = {.positions = {1, 1}}, .held_bytes = 100, .held_since = now};
+    double puts = 0;
+    std::set<std::uint32_t> senders;
+    for (auto const end = now + (shards == 500 ? 65min : 30min); now < end;
+         now = pace.next_turn()) {
+        auto const plan = pace.turn(now, tails, true, false);
+        REQUIRE(plan.writes);
+        pace.on_written();
+        puts += 2;
+        for (auto const n : plan.senders) {
+            puts += 2 + 3.0 / 16; // With its share of a merge.
+            tails[n].held_since = now;
+            senders.insert(n);
+        }
+    }
+    CHECK(puts <= 2.0 * static_cast<double>(now.time_since_epoch() / 1s + 1));
+    CHECK(senders.size() == shards);
+
+    tails[0].held_bytes = 4 * perdure::backup_options().part_bytes + 1;
+    CHECK(pace.turn(now, tails, true, false).senders == std::vector<std::uint32_t>{0});
+}
+
+TEST_CASE("sharded backup: a new leader continues after the journal, with its times and keys")
+{
+    bool const encrypts = GENERATE(false, true);
+    backed_fleet b({}, 1s, [encrypts](auto& own) {
+        if (encrypts)
+            own.f.options.storage.log.packing.encryption =
+                std::make_shared<perdure::aes_gcm_encryption>(1,
+                                                              perdure::aes_gcm_encryption::key{});
+    });
+    auto const packing = b.f.options.storage.log.packing;
+    b.add_to_all();
+    b.f.machines.run_for(15s);
+    REQUIRE(!b.f.run<long>(b.f[1].async_execute("a customer", "a customer", 1)).first);
+    b.f.machines.run_for(2s);
+    auto const between = b.now();
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.kill_all();
+    REQUIRE(b.runs() >= 7);
+    CHECK(std::ranges::any_of(b.store->objects, [](auto const& o) {
+              return perdure::as_text(o.second.bytes).contains("a customer");
+          }) == !encrypts);
+    CHECK(restored_fleet(b, {.packing = packing}).sum() == 13);
+    CHECK(restored_fleet(b, {.unix_ms = between, .packing = packing}).sum() == 7);
+    if (encrypts)
+        CHECK_THAT(restored_fleet(b).refusal, Catch::Contains("key"));
+
+    for (member_id id = 1; id <= 3; ++id)
+        b.f.machines.restart(fleet::name(id));
+    b.f.machines.run_for(30s);
+    b.kill_all();
+    b.forget_journals();
+    CHECK(restored_fleet(b, {.packing = packing}).sum() == 13);
+    CHECK(restored_fleet(b, {.unix_ms = between, .packing = packing}).sum() == 7);
+}
+
+TEST_CASE("sharded backup: an idle shard and a drained node pin no objects")
+{
+    backed_fleet b;
+    b.f.start(4);
+    REQUIRE(!b.f.add(4));
+    b.f.settle();
+    b.add_to_all();
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    REQUIRE(b.runs() >= 6);
+    REQUIRE(b.objects_in("node-2-") != 0);
+    b.f.machines.kill("node2");
+    REQUIRE(!b.f.error_of(b.f[1].async_drain(2)));
+    for (int minute = 0; minute != 13; ++minute) {
+        b.f.machines.run_for(1min);
+        if (minute % 6 == 0)
+            CHECK(restored_fleet(b).sum() == 12);
+    }
+    CHECK(b.runs() == 0);
+    CHECK(b.objects_in("node-2-") == 0);
+    CHECK(b.objects_in("node-") <= 3);
+    CHECK(b.objects_in("cluster/") == 4); // The owner, and three journals.
+}
+
+TEST_CASE("sharded backup: a node that leads nothing any more pins no runs")
+{
+    backed_fleet b({}, 1s, [](auto& own) { own.f.options.shards = 1; });
+    b.f.machines.run_for(15s);
+    b.add_to(0);
+    b.f.machines.run_for(2s);
+    auto const leader = b.f[1].status().shards.at(0).leader;
+    bool const restarts = GENERATE(false, true);
+    b.f.machines.isolate(fleet::name(leader));
+    b.f.machines.run_for(20s);
+    REQUIRE(b.runs() != 0);
+    if (restarts)
+        b.f.machines.restart(fleet::name(leader));
+    b.f.machines.heal();
+    b.f.machines.run_for(4min);
+    REQUIRE(b.f[1].status().shards.at(0).leader != leader);
+    CHECK(b.runs() == 0);
+    CHECK(restored_fleet(b).sum() == 1);
+}
+
+TEST_CASE("sharded backup: a drained node's journal stays while only it has the records")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    perdure::detail::backup_index::owner const owner{b.f[1].status().identity, backed_shards, 1};
+    b.without = {1, 2};
+    b.kill_all();
+    auto const sweep = [&] { // As if node 3 were drained.
+        using perdure::detail::any_world;
+        auto const w = perdure::detail::erase_source<world>(b.f.machines.world_of("node1"));
+        auto const sweeper = std::make_shared<perdure::detail::backup_sweeper<any_world>>(
+            w, w, perdure::detail::connector_of(b.storage()), backed_shards);
+        sweeper->sweep({owner, {1, 2}, {1, 2}});
+        b.f.machines.run_for(1s);
+        return b.objects_in("node-3-");
+    };
+    auto const restart_both = [&] {
+        b.f.machines.restart("node1");
+        b.f.machines.restart("node2");
+        b.f.machines.run_for(20s);
+    };
+    restart_both();
+    CHECK(sweep() != 0);
+    CHECK(restored_fleet(b).sum() == 6);
+    b.without = {};
+    restart_both();
+    CHECK(sweep() == 0);
+    CHECK(restored_fleet(b).sum() == 6);
+}
+
+TEST_CASE("sharded backup: a leader of perdure 0.8 continues, and so does its successor")
+{
+    backed_fleet b({}, 1s, [](auto& own) {
+        own.f.options.storage.snapshot_every_bytes = 2000;
+        own.f.options.consensus.bytes_kept = 100;
+        own.of_0_8 = {1, 2, 3};
+    });
+    long sum = 0;
+    auto const work = [&] {
+        for (int round = 0; round != 3; ++round) {
+            b.f.fill(1, 20);
+            b.f.machines.run_for(2s);
+        }
+        CHECK(restored_fleet(b, {.accepts_lag = true}).sum() == (sum += 60));
+    };
+    work();
+    for (bool const upgrades : {true, false})
+        for (member_id id = 1; id <= 3; ++id) {
+            if (upgrades)
+                b.of_0_8.erase(id);
+            else
+                b.of_0_8.insert(id);
+            b.restart(id);
+            work();
+            CHECK(b.f.problem(id, problem_kind::backup_failed).empty());
+        }
+    b.forget_journals();
+    CHECK(restored_fleet(b).sum() == sum);
+}
+
+TEST_CASE("sharded backup: perdure 0.8 finds all beside one of its nodes, and after a close")
+{
+    bool const is_mixed = GENERATE(true, false);
+    backed_fleet b({}, 1s, [is_mixed](auto& own) { own.has_peer_of_0_8 = is_mixed; });
+    for (int round = 0; round != 3; ++round) {
+        b.f.machines.run_for(5s);
+        b.add_to_all();
+    }
+    b.f.machines.run_for(2s);
+    CHECK((b.runs() == 0) == is_mixed);
+    for (member_id id = 1; id <= 3 && !is_mixed; ++id)
+        REQUIRE(!b.f.error_of(b.f[id].async_close()));
+    b.kill_all();
+    b.forget_journals();
+    CHECK(restored_fleet(b).sum() == 18);
+}
+
+TEST_CASE("sharded backup: a recovery stops the old cluster, whose journals go with its history")
+{
+    backed_fleet b({}, 1s, [](auto& own) { own.options.keep_for = 5min; });
+    b.add_to_all();
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    restored_fleet r(b, {.continues_backup = true}, 3, true);
+    auto const run_both = [&](std::chrono::seconds time) {
+        for (; time > 0s; time -= 10s) {
+            b.f.machines.run_for(10s);
+            r.f.machines.run_for(10s);
+        }
+    };
+    run_both(80s);
+    b.add_to_all();
+    run_both(10s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK_THAT(b.f.problem(id, problem_kind::backup_failed),
+                   Catch::Contains("another history"));
+        CHECK(r.f.problem(id, problem_kind::backup_failed).empty());
+    }
+    CHECK(restored_fleet(b).sum() == 12);
+    CHECK(restored_fleet(b, {.history = 1}).sum() == 12);
+
+    b.kill_all();
+    run_both(10min);
+    CHECK(b.objects_in("node-") == 3);
+    CHECK(b.objects_in("cluster/") == 4);
+    CHECK(restored_fleet(b).sum() == 12);
+}
+
+TEST_CASE("sharded backup: a restore mixes no histories")
+{
+    backed_fleet b;
+    b.add_to_all();
+    b.f.machines.run_for(15s);
+    b.kill_all();
+    auto const before = b.store->objects;
+    {
+        restored_fleet r(b, {.continues_backup = true}, 1, true);
+        r.f.machines.run_for(15s);
+    }
+    for (auto const& [key, object] : before) // That cluster has died before it wrote shard 2.
+        if (key.starts_with("shard-2-"))
+            b.store->objects[key] = object;
+    CHECK_THAT(restored_fleet(b, {.accepts_lag = true}).refusal,
+               Catch::Contains("shard 2 has not begun history 2"));
+    restored_fleet again(b, {.history = 1, .continues_backup = true}, 3, true);
+    again.f.machines.run_for(15s);
+    restored_fleet last(b);
+    CHECK(last.sum() == 6);
+    for (auto const& [n, shard] : last.done[1].share)
+        CHECK(shard.history == 3);
+}
+
+TEST_CASE("sharded backup: nodes that go back to older disks do not continue the journal")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    std::map<std::pair<member_id, std::string>, std::vector<std::byte>> image;
+    for (member_id id = 1; id <= 3; ++id)
+        for (auto& disk = b.f.machines.disk(fleet::name(id)); auto const& path : disk.paths())
+            image[{id, path}] = disk.contents(path);
+    for (int round = 0; round != 8; ++round)
+        b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.kill_all();
+    for (member_id id = 1; id <= 3; ++id)
+        b.f.machines.wipe(fleet::name(id));
+    for (auto const& [file, bytes] : image)
+        b.f.machines.disk(fleet::name(file.first)).put(file.second, bytes);
+    for (member_id id = 1; id <= 3; ++id)
+        b.f.machines.restart(fleet::name(id));
+    // The first refusal is for a log that is too short, and the second for other records.
+    for (int const rounds : {0, 12}) {
+        for (int round = 0; round != rounds; ++round)
+            for (std::uint32_t n = 0; n != backed_shards; ++n)
+                REQUIRE(
+                    !b.f.run<long>(b.f[1].async_execute(perdure::shard_key::of_shard(n), "u", 5))
+                         .first);
+        b.f.machines.run_for(20s);
+        CHECK_THAT(b.f.problem(b.f[1].status().shards.at(0).leader, problem_kind::backup_failed),
+                   Catch::Contains("another history"));
+        CHECK(restored_fleet(b).sum() == 48);
+    }
+}
+
+TEST_CASE("sharded backup: an emptied storage begins again")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.store->objects.clear();
+    b.add_to_all();
+    b.f.machines.run_for(30s);
+    CHECK(restored_fleet(b).sum() == 12);
+}
+
+TEST_CASE("sharded backup: a journal's head keeps its bytes")
+{
+    using perdure::detail::journal_head;
+    journal_head const all{1000, {{7, {0x44, 9, 0x0102}}}, {{7, 1, 0x44, {8, 9}, 70}}};
     auto const bytes = all.encode();
-    CHECK(hex(bytes).substr(0, 104) == "50455244424b570a01000000e8030000000000000100000007000000"
-                                       "440000000000000009000000000000000201000000000000");
+    CHECK(hex(bytes).substr(0, 200) ==
+          "50455244424b4a0a0100000068000000e803000000000000"
+          "0100000007000000440000000000000009000000000000000201000000000000"
+          "0100000007000000010000004400000000000000"
+          "080000000000000009000000000000004600000000000000");
     error_code ec;
-    CHECK(watermarks::decode(bytes, ec) == all);
+    CHECK(journal_head::decode(bytes, ec) == all);
     for (std::size_t size = 0; size != bytes.size(); ++size) {
-        watermarks::decode(std::span(bytes).first(size), ec);
+        journal_head::decode(std::span(bytes).first(size), ec);
         CHECK(ec == perdure::condition::corruption);
     }
 }

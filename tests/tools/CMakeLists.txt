@@ -9,7 +9,7 @@ add_test(NAME tools/inspect COMMAND perdure_inspect_check $<TARGET_FILE:perdure-
 set_tests_properties(tools/inspect PROPERTIES LABELS tools TIMEOUT 300)
 
 if(TARGET perdure_test_main AND UNIX)
-  perdure_program(perdure_cluster_check SOURCES cluster_backup.cpp PARTS sharded snapshot_s3 LINK perdure_test_main)
+  perdure_program(perdure_cluster_check SOURCES cluster_backup.cpp PARTS sharded snapshot_s3 wal_aes_gcm LINK perdure_test_main)
   target_compile_definitions(perdure_cluster_check PRIVATE
     PERDURE_CTL="$<TARGET_FILE:perdure-ctl>" PERDURE_INSPECT="$<TARGET_FILE:perdure-inspect>")
   add_dependencies(perdure_cluster_check perdure-ctl perdure-inspect)

@@ -10,6 +10,7 @@
 #include <perdure/sharded/backup.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
+#include <perdure/wal/aes_gcm.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -19,6 +20,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <sstream>
 #include <string>
 #include <sys/wait.h>
@@ -85,14 +87,25 @@ void back_up(auto const& storage, std::string const& place)
          ++attempt)
         io.run_for(std::chrono::milliseconds(500));
     expect(ctl("verify " + place), 0, "is sound, and has 4 shards");
+
+    // Only the node's journal gets the next command.
+    auto const before = copy.status().at(2).last;
+    io.run_for(std::chrono::milliseconds(1100));
+    REQUIRE(!nodes.run<long>(nodes[1].async_execute(perdure::shard_key::of_shard(2), 0L)).first);
+    nodes.await([&] { return copy.status().at(2).last > before; });
+    auto const last = std::to_string(copy.status().at(2).last);
+    expect(ctl("times " + place), 0, " to " + last + ", times");
+    expect(ctl("verify " + place), 0,
+           "shard-2-of-4/ is sound, and gives the state up to entry " + last);
     REQUIRE(!nodes.run(nodes[1].async_close()).first);
 }
 
 /// Restores three nodes with the tool, and returns their units.
-long restore(std::string const& arguments)
+long restore(std::string const& arguments, perdure::log_packing const& packing = {})
 {
     boost::asio::io_context io;
     cluster nodes(io, 3);
+    nodes.options.storage.log.packing = packing;
     nodes.options.copies = 2;
     nodes.options.nodes[0].zone = nodes.options.nodes[1].zone = "a";
     nodes.options.nodes[1].weight = 2.5;
@@ -101,7 +114,7 @@ long restore(std::string const& arguments)
         expect(ctl("restore " + arguments + ' ' + directory + " --copies 2 --node " +
                    std::to_string(id) + " --nodes 1:a,2:a:2.5,3"),
                0, id == 3 ? "2 of 4 shards" : "has the share of node");
-        if (id == 3)
+        if (id == 3 && !packing.encryption)
             expect(run(PERDURE_INSPECT, "verify " + directory), 0, "shard-1");
         nodes.start(id);
     }
@@ -181,6 +194,46 @@ TEST_CASE("tools: a cluster's backup in a directory, with its faults")
         if (object.path().filename().string().starts_with("log-"))
             flip(object, 60);
     CHECK_THAT(ctl("verify --shards 4 " + place), Contains("is damaged") && !EndsWith("exit 0"));
+}
+
+TEST_CASE("tools: an encrypted journal of a cluster that has died")
+{
+    temporary_directory const files;
+    std::string const place = files / "backup", key = files / "key", out = files / "out";
+    std::ofstream(key) << std::string(64, '0');
+    perdure::log_packing packing;
+    packing.encryption =
+        std::make_shared<perdure::aes_gcm_encryption>(1, perdure::aes_gcm_encryption::key{});
+    auto const with_keys = place + " --log-keys 1=" + key;
+    {
+        boost::asio::io_context io;
+        cluster nodes(io, 1);
+        nodes.options.storage.log.packing = packing;
+        nodes.start(1);
+        add_to_all(nodes);
+        perdure::sharded_backup const copy(io, nodes[1], [place](std::string const& name) {
+            return perdure::directory_backend(perdure::posix_files<>(), place + '/' + name);
+        });
+        auto const is_complete = [&] {
+            return std::ranges::count_if(copy.status(), [](auto const& s) {
+                       return s.second.last != 0 && s.second.age.count() == 0;
+                   }) == 4;
+        };
+        nodes.await(is_complete);
+        for (int attempt = 0; attempt != 100 && !ctl("times " + with_keys).contains("All shards");
+             ++attempt)
+            io.run_for(std::chrono::milliseconds(500));
+        io.run_for(std::chrono::milliseconds(2100)); // The shards begin to hold their records.
+        add_to_all(nodes);
+        nodes.await(is_complete);
+    }
+    expect(ctl("times " + with_keys), 0, "All shards are complete");
+    expect(ctl("verify " + with_keys), 0, "is sound, and has 4 shards");
+    expect(ctl("restore " + place + ' ' + out + " --node 1 --nodes 1"), 1, "key");
+    CHECK(restore(with_keys, packing) == 8);
+
+    fs::remove_all(place + "/cluster"); // Only the journal had the second units.
+    CHECK(restore(with_keys + " --shards 4", packing) == 4);
 }
 
 TEST_CASE("tools: a node's directory")

@@ -13,6 +13,7 @@
 #include <perdure/sharded/backup.hpp>
 #include <perdure/sharded/detail/backup_survey.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
+#include <perdure/sharded/detail/restore_node.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
@@ -507,7 +508,10 @@ public:
         require(!a.position, "each shard has its own positions, so use --time for a cluster");
         if (a.command == "restore")
             return restore();
-        survey_.read_shards(shards_, to_);
+        survey_.read_shards(shards_, to_, [](std::uint32_t) { return true; });
+        if (to_.history == 0 && !survey_.outdated().empty() && a.command == "verify")
+            throw failure(exit_code::no, a.backup + " cannot restore the whole cluster: " +
+                                             perdure::detail::outdated_text(survey_));
         return a.command == "verify" ? verify() : times();
     }
 
@@ -520,18 +524,18 @@ private:
     /// 0 if there are none.
     std::uint32_t count_shards() const
     {
-        auto const& counts = survey_.counts();
+        auto const counts = survey_.counts();
         require(arguments_.shards != 0 || counts.size() <= 1,
                 arguments_.backup + " has clusters with different numbers of shards, so name one "
                                     "with --shards");
         auto const count = arguments_.shards != 0 ? arguments_.shards
                            : counts.empty()       ? perdure::sharded_options().shards
-                                                  : counts.front();
+                                                  : *counts.begin();
         require(count <= perdure::detail::shards_max, "a cluster has at most 8192 shards");
         auto const shards = static_cast<std::uint32_t>(count);
         error_code unread; // The caller reports a prefix that cannot be read.
         bool const exists =
-            std::ranges::count(counts, count) != 0 ||
+            counts.contains(shards) ||
             !look_at(place_ + perdure::detail::backup_name(0, shards), unread).empty();
         return exists ? shards : 0;
     }
@@ -589,7 +593,9 @@ private:
             try {
                 if (error_code ec; look_at(own.backup, ec).empty() && !ec)
                     throw failure(exit_code::no, own.backup + " is missing");
-                std::cerr << backup_reader(connect_(name_of(n)), own, to_).verify_shard() << '\n';
+                std::cerr << backup_reader(survey_.storage_of(n, shards_, to_.packing), own, to_)
+                                 .verify_shard()
+                          << '\n';
             } catch (failure const& f) {
                 code = faults.empty() ? f.code : code;
                 faults += '\n' + std::string(f.what());

@@ -37,9 +37,13 @@ concept shard_storage = std::invocable<Connect&, std::string const&> &&
  *          return perdure::object_backend(perdure::s3_client(s3), {.prefix = "meters/" + shard, .take_over = true});
  *      });
  *
- *  Each shard has the basic_backup of a group, which its leader sends. The options, and the cost,
- *  apply to each shard. Each node also stores up to when its shards are complete, once a minute, and
- *  every ten seconds while they change.
+ *  A node stores the new commands of all shards that it leads as one object in each interval, which is
+ *  `every`, or at most a minute. An idle node stores a small one each minute, which says up to when its
+ *  shards are complete. About every ten minutes, a shard moves its commands to its own storage, which
+ *  has the basic_backup of a group. `keep_for` and `keep_bytes` apply to each shard. Until then, the
+ *  node holds up to four times `part_bytes` of commands in memory, in two copies.
+ *
+ *  A back end other than object_backend and directory_backend gets one object for each busy shard.
  *
  *  The node's problems list the errors, and sharded_status::backup_age covers all nodes. A node that
  *  leads shards without a backup, while another node has one, lists `backup_failed`.

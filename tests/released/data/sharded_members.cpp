@@ -82,11 +82,12 @@ bool has_a_copy(std::string const& directory)
 asio::awaitable<void> crash_in_a_move(asio::io_context& io, std::string directory)
 {
     ledger_node node(io, options(directory, 7000));
-    perdure::sharded_backup const copy(io, node, storage(directory),
-                                       {.every = std::chrono::milliseconds(1)});
     co_await node.async_open();
     co_await book(node, false);
     co_await meet(directory, "booked", {});
+    // A backup begins by storing all in the shards' own storages, and perdure 0.8 restores only those.
+    perdure::sharded_backup const copy(io, node, storage(directory),
+                                       {.every = std::chrono::milliseconds(1)});
     co_await until([&] { return is_backed_up(copy, directory); });
 
     // Node 3 crashes as soon as a copy begins to arrive, so the remaining moves cannot end.

@@ -13,6 +13,7 @@
 #include <perdure/backup/detail/backup_owner.hpp>
 #include <perdure/backup/detail/backup_reading.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/backup_tail.hpp>
 #include <perdure/backup/detail/backup_upload.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
@@ -68,6 +69,7 @@ public:
         std::shared_ptr<snapshot_keys const> keys_of_snapshots{}; ///< Those of the log by default.
         bool lacks_last_records = false; ///< An earlier attempt has compared them with the log.
         bool has_lost_lock = false;      ///< Then `take_over` would take it from its successor.
+        bool is_shard = false;           ///< Its directory lies in that of its node.
     };
 
     /// The state at the beginning of a job.
@@ -118,7 +120,7 @@ public:
     inspection inspect(any_files& files, moment const& now, position next, error_code& ec)
     {
         auto const& state = *now.state;
-        granted_ = notes(files).granted_history(ec);
+        granted_ = granted_history(files, ec);
         history_ = (std::max)(history_, granted_);
         if (!ec)
             list(ec);
@@ -153,18 +155,47 @@ public:
             if (may_fork(files, state, next, ec))
                 fork();
             else if (!ec)
-                ec = differs ? explained(errc::wrong_log, "the backup has records that the "
-                                                          "directory has lost or replaced")
-                             : backup_lock::refusal();
+                ec = differs ? lacks_records() : backup_lock::refusal();
         }
         if (!ec)
             check_snapshot_key(now.key, ec);
         if (ec)
             return {};
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
+        end.history = history_;
         opened_at_ = seen_at_ = now.steady;
         seen_ms_ = time_of_end(end, now.unix_ms);
         return {.end = std::move(end)};
+    }
+
+    /** Adds the records of a shard that follow `end` in its cluster's journals. It stops at a run that
+     *  it cannot read, because the log may still have those records.
+     *
+     *  @param next  as for inspect()
+     *  @par Errors  wrong_log: a copy of this group has come further.
+     */
+    backup_end adopt(backup_end end, std::span<backup_run const> runs, moment const& now,
+                     position next, error_code& ec) const
+    {
+        auto const group = now.state->log.high;
+        if (std::ranges::any_of(runs, [&](auto const& r) {
+                return r.history == history_ && r.group == group && r.records.last >= next;
+            })) {
+            ec = lacks_records();
+            return {};
+        }
+        end.journaled = outgoing_part::from(end.next);
+        error_code unread;
+        for (auto const& piece : chain_of(runs, history_, group, {end.next, next - 1}))
+            if (add_piece(end.journaled, piece, source_.keys.get(), unread); unread)
+                break;
+        auto copy = end.journaled;
+        copy.seal(now.state->log, nullptr, 0, ec);
+        auto const each = [&](position, std::uint64_t, std::span<std::byte const> record) {
+            end.journaled_samples.push_back(crc32c(record));
+        };
+        backup_format::read(copy.bytes, each, ec);
+        return end;
     }
 
     /// Ends an opening that has passed all checks.
@@ -248,6 +279,7 @@ public:
             !ec &&
             (r.restorable.last < last || wants_copy(now, last) || is_snapshot_due(now, last)) &&
             !upload_ && now.snapshot.id == judged_;
+        r.awaits_records = upload_ && last + 1 < upload_->snapshot.complete;
         r.distrusts = std::exchange(distrusts_, false);
         r.is_unfenced = storage_->is_unfenced();
         r.was_emptied = storage_->was_emptied();
@@ -288,9 +320,27 @@ private:
 
     // -- opening
 
+    static error_code lacks_records()
+    {
+        return explained(errc::wrong_log,
+                         "the backup has records that the directory has lost or replaced");
+    }
+
     backup_notes notes(any_files& files) const
     {
         return {files, source_.directory.root(), source_.host};
+    }
+
+    /// A restored shard's founder may hand over before it has sent anything. So a restore grants the
+    /// history to the whole node.
+    std::uint32_t granted_history(any_files& files, error_code& ec) const
+    {
+        auto const own = notes(files).granted_history(ec);
+        if (ec || !source_.is_shard)
+            return own;
+        std::string const& path = source_.directory.root();
+        backup_notes of_node(files, path.substr(0, path.rfind('/')), source_.host);
+        return (std::max)(own, of_node.granted_history(ec));
     }
 
     void list(error_code& ec)
@@ -651,11 +701,7 @@ private:
 
     void store_part(outgoing_part& p, error_code& ec)
     {
-        if (!std::exchange(p.is_finished, true))
-            backup_format::finish(p.bytes, backup_format::header_of(p.groups, manifest_.state.log,
-                                                                    p.positions.first));
-        if (source_.encrypts && !backup_format::is_encrypted(p.bytes))
-            backup_format::encrypt(p.bytes, *source_.keys, salt_, ec);
+        p.seal(manifest_.state.log, source_.encrypts ? source_.keys.get() : nullptr, salt_, ec);
         if (!ec)
             storage_->put(backup_format::name_of(p.positions), p.bytes, ec);
         if (ec)

@@ -8,6 +8,7 @@
 #include <perdure/backup/detail/backup_part.hpp>
 #include <perdure/backup/detail/commit_times.hpp>
 #include <perdure/backup/detail/lease_watch.hpp>
+#include <perdure/backup/detail/outgoing_part.hpp>
 #include <perdure/backup/restore_options.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
@@ -38,37 +39,9 @@ struct backup_end {
     /// The checksums of its last records, if no marks prove that the log has the same ones.
     std::vector<std::uint32_t> samples{};
     position first_sample = 1; ///< `next` if there are none.
-};
-
-/// Records on their way to the storage.
-struct outgoing_part {
-    std::vector<std::byte> bytes; ///< Room for the header, and the groups.
-    position_range positions;
-    std::uint32_t groups = 0;
-    backup_format::group last_group{};
-    std::size_t last_group_at = 0;
-    bool is_finished = false; ///< An attempt has added the header and the checksum.
-
-    void add(std::span<std::byte const> record, std::uint64_t unix_ms, bool is_undated)
-    {
-        if (last_group.count == 0 || last_group.unix_ms != unix_ms) {
-            if (is_undated) // Such records come first, so none joins a group without this mark.
-                begin_group(unix_ms);
-            begin_group(unix_ms);
-        }
-        byte_writer(bytes).sized_bytes(record);
-        store_little(bytes.data() + last_group_at, ++last_group.count);
-        ++positions.last;
-    }
-    void begin_group(std::uint64_t unix_ms)
-    {
-        ++groups;
-        last_group = {0, unix_ms};
-        last_group_at = bytes.size();
-        byte_writer out(bytes);
-        out.u32(0);
-        out.u64(unix_ms);
-    }
+    std::uint32_t history = 1;
+    outgoing_part journaled{}; ///< The records from `next` on that only a node's journal has,
+    std::vector<std::uint32_t> journaled_samples{}; ///< and their checksums.
 };
 
 /// One visit to the storage: it stores a part, if there is one, and takes one step of other work.
@@ -82,6 +55,7 @@ struct backup_round {
         bool more = false;             ///< The next round has work even without a part.
         restorable_range restorable{}; ///< It ends with the state that a restore gives now.
         bool lacks_snapshot = false; ///< Only a new snapshot lets a restore reach the last record.
+        bool awaits_records = false; ///< A snapshot cannot be sent before them.
         bool distrusts = false;      ///< The next snapshot must share no chunks.
         bool is_unfenced = false;    ///< See backup_storage.
         bool was_emptied = false;    ///< See backup_storage.
@@ -97,12 +71,16 @@ struct backup_round {
  *     opening:  inspect the storage -> compare its last records with the log -> claim it, or release it
  *     open:     read -> pending_ -> outgoing_ -> the storage has it, and the log may trim it
  *
+ * A shard's backup may hold its pending part for minutes, while its node's journal gets copies of the
+ * new records: see backup_tail.hpp. It sends the part once that is full, or somebody wants it.
+ *
  * Invariants:
  *   1. the storage has only records that were read;
  *   2. so have the pending parts;
  *   3. each part begins after those in the storage (checked in every build);
  *   4. one read and one job run at a time, and beside them only renewals;
- *   5. the storage is claimed only after all checks, so a refused opening changes nothing.
+ *   5. the storage is claimed only after all checks, so a refused opening changes nothing;
+ *   6. a part is held only if it continues a state that the storage alone can restore.
  */
 class backup_core {
 public:
@@ -131,7 +109,22 @@ public:
     /// Without the age.
     backup_status const& status() const noexcept { return status_; }
 
+    /// The last record that a restore reaches without a journal.
+    position stored() const noexcept { return stored_.last; }
+    std::uint32_t history() const noexcept { return stored_.history; }
+    /// The part that waits for no tick. Null if there is none.
+    outgoing_part* held() { return is_holding() ? &pending_.front() : nullptr; }
+
     // -- inputs
+
+    /// Whether a journal takes the new records.
+    void allow_holding(bool allows) noexcept { may_hold_ = allows; }
+    /// The journal has these records.
+    void on_journaled(position_range records)
+    {
+        journaled_ = records;
+        update_last();
+    }
 
     /// Unless this fails, the caller inspects the storage.
     [[nodiscard]] error_code open() noexcept
@@ -148,13 +141,21 @@ public:
         found_ = std::move(found);
         last_ = (std::max)(found_.next, log.first) - 1;
         read_ = (std::max)(found_.first_sample, log.first) - 1;
-        wanted_ = last_;
+        known_ = last_;
+        if (auto const records = found_.journaled.positions; !records.empty()) {
+            last_ = records.first - 1;
+            known_ = (std::max)(known_, records.last);
+        }
+        wanted_ = known_;
+        send_to_ = log.next - 1; // An earlier leader's journal must keep them until then.
     }
 
     void on_claimed(bool has_lease)
     {
         renew_at_ = has_lease ? (time_point::min)() : (time_point::max)();
         busy_ = false;
+        if (!found_.journaled.positions.empty())
+            pending_.push_front(std::move(found_.journaled));
         found_ = {};
         life_.opened();
     }
@@ -163,26 +164,27 @@ public:
     /// A caller waits for this position.
     void want(position at) noexcept
     {
-        read_to(at);
-        wants_round_ = true;
-        read_failed_ = false;
+        send_to_ = (std::max)(send_to_, at);
+        want_round(at);
     }
 
     void on_record(position at, std::span<std::byte const> record, commit_times const& times)
     {
         read_ = at;
-        if (at <= last_) {
-            if (auto const i = static_cast<std::size_t>(at - found_.first_sample);
-                i < found_.samples.size() && found_.samples[i] != crc32c(record))
+        if (at <= (std::max)(last_, known_)) {
+            auto const differs = [&](auto const& samples, position first) {
+                auto const i = static_cast<std::size_t>(at - first);
+                return i < samples.size() && samples[i] != crc32c(record);
+            };
+            if (differs(found_.samples, found_.first_sample) ||
+                differs(found_.journaled_samples, found_.next))
                 stop(errc::wrong_log);
             return;
         }
         // Positions that a recovery has given up are in no part.
         if (pending_.empty() || pending_.back().positions.last + 1 != at ||
-            pending_.back().bytes.size() >= part_bytes_) {
-            pending_.push_back({std::exchange(spare_, {}), {at, at - 1}});
-            pending_.back().bytes.resize(backup_format::header_bytes);
-        }
+            pending_.back().bytes.size() >= part_bytes_)
+            pending_.push_back(outgoing_part::from(at, std::exchange(spare_, {})));
         if (at > run_.last)
             run_ = times.of(at);
         pending_.back().add(record, run_.unix_ms, times.is_undated(at));
@@ -223,7 +225,10 @@ public:
         status_.failures += ec || r.trouble ? 1U : 0U;
         status_.first = r.restorable.first;
         status_.first_unix_ms = r.restorable.first_unix_ms;
-        status_.last = r.restorable.last;
+        stored_ = r.restorable;
+        update_last();
+        if (r.awaits_records)
+            send_to_ = (std::max)(send_to_, wanted_);
         status_.bytes = r.bytes;
         status_.needed_keys = r.needed_keys;
         status_.shortened = r.shortened;
@@ -233,7 +238,8 @@ public:
         }
         if (r.sent) {
             last_ = outgoing_->positions.last;
-            spare_ = std::move(outgoing_->bytes);
+            if (!may_hold_) // Otherwise each shard would keep the memory of its largest part.
+                spare_ = std::move(outgoing_->bytes);
             spare_.clear();
             outgoing_.reset();
         }
@@ -251,7 +257,7 @@ public:
         bool const opening = life_.is(phase::opening);
         if (opening ? busy_ : !life_.is(phase::open))
             return e;
-        if (opening && (life_.failure() || read_ >= last_)) {
+        if (opening && (life_.failure() || read_ >= known_)) {
             busy_ = true;
             e.claim = !life_.failure();
             return e;
@@ -284,6 +290,27 @@ private:
 
     bool has_only_skipped() const { return !outgoing_ && pending_.empty() && read_ > last_; }
 
+    bool is_holding() const
+    {
+        return may_hold_ && last_ >= send_to_ && last_ != 0 && stored_.last == last_ &&
+               !outgoing_ && pending_.size() == 1 &&
+               pending_.front().positions.first == last_ + 1 &&
+               pending_.front().bytes.size() < part_bytes_;
+    }
+
+    void update_last()
+    {
+        bool const continues = stored_.last != 0 && stored_.last + 1 >= journaled_.first;
+        status_.last = (std::max)(stored_.last, continues ? journaled_.last : 0);
+    }
+
+    void want_round(position at) noexcept
+    {
+        read_to(at);
+        wants_round_ = true;
+        read_failed_ = false;
+    }
+
     /// A long interval does not delay the repetition of a failed attempt.
     time_point next_tick() const
     {
@@ -296,7 +323,7 @@ private:
     bool is_due() const
     {
         return pending_.size() > 1 ||
-               (!pending_.empty() &&
+               (!pending_.empty() && !is_holding() &&
                 (read_ >= wanted_ || pending_.front().bytes.size() >= part_bytes_));
     }
 
@@ -305,7 +332,7 @@ private:
         if (ticked_ && now < next_tick())
             return;
         ticked_ = now;
-        want(end);
+        want_round(end);
     }
 
     /// Returns whether the lease must be renewed beside the round. The caller steps every second.
@@ -323,7 +350,7 @@ private:
     {
         if (busy_ || !std::exchange(wants_round_, false))
             return std::nullopt;
-        if (!pending_.empty() && !outgoing_) {
+        if (!pending_.empty() && !outgoing_ && !is_holding()) {
             if (pending_.front().positions.first <= last_) {
                 stop(PERDURE_BROKEN_INVARIANT);
                 return std::nullopt;
@@ -353,9 +380,14 @@ private:
     time_point round_began_{};
     time_point renew_at_ = (time_point::max)(); ///< It stays so without a lease.
     bool must_renew_ = false;
-    position last_ = 0;   ///< The last position that the storage has, or does not need.
-    position read_ = 0;   ///< The last position that was read.
-    position wanted_ = 0; ///< The last position to read.
+    position last_ = 0;    ///< The last position that the storage has, or does not need.
+    position read_ = 0;    ///< The last position that was read.
+    position wanted_ = 0;  ///< The last position to read.
+    position known_ = 0;   ///< The opening compares the records up to here, and does not add them.
+    position send_to_ = 0; ///< No part is held until the storage has this record.
+    restorable_range stored_;
+    position_range journaled_{1, 0};
+    bool may_hold_ = false;
     backup_status status_;
     error_code unread_; ///< Why the last read has failed.
     bool reading_ = false, read_failed_ = false;

@@ -6,24 +6,17 @@
 
 #include <perdure/backup/backup_options.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/backup_tail.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 namespace perdure::detail {
-
-/// The storage has all commands that a group had committed by a time.
-struct backup_reach {
-    std::uint64_t group = 0; ///< Its identity.
-    position last = 0;       ///< As in backup_status.
-    std::uint64_t unix_ms = 0;
-};
 
 /// The engine of basic_backup, whose functions have the same names and document these.
 class backup_engine : public call_target {
@@ -34,11 +27,21 @@ public:
     virtual void open(waiting<>) = 0;
     virtual void reach(position, waiting<>) = 0;
     virtual backup_status status() const = 0;
-    /// Only a leader knows this, once its storage has a state.
-    virtual std::optional<backup_reach> reached() const = 0;
     /// The state's directory.
     virtual std::string const& directory() const noexcept = 0;
     virtual void abandon() = 0;
+
+    // -- for a shard, whose node has a journal: see backup_tail.hpp
+
+    /// Call it before open(). Each term then continues after the journals' runs.
+    virtual void read_runs_from(run_source) = 0;
+    /// Only a leader has a tail, once its storage has a state. This may call the program.
+    /// @param may_hold  the caller stores the fresh records, and then calls one of the next two functions
+    virtual std::optional<backup_tail> take_tail(bool may_hold) = 0;
+    /// The journal has these records.
+    virtual void on_journaled(position_range) = 0;
+    /// Sends the held records to the shard's own storage.
+    virtual void send_held() = 0;
 };
 
 /// @throws std::invalid_argument naming field, value and rule.

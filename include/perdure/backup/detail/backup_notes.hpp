@@ -43,6 +43,13 @@ public:
         auto const text = std::to_string(history) + '\n';
         write_small_file(files, directory, history_file, as_bytes(text), ec);
     }
+    template <class Files>
+    static void revoke_history(Files& files, std::string const& directory, error_code& ec)
+    {
+        files.remove(directory + '/' + history_file, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = {};
+    }
     /// The history that a restore has let this directory begin, or 0.
     std::uint32_t granted_history(error_code& ec)
     {

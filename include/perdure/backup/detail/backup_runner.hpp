@@ -41,6 +41,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -96,15 +97,50 @@ public:
         return s;
     }
 
-    std::optional<backup_reach> reached() const override
+    void read_runs_from(run_source source) override { read_runs_ = std::move(source); }
+
+    std::optional<backup_tail> take_tail(bool may_hold) override
     {
-        auto const s = status();
-        if (s.last == 0 || log() == nullptr || !log()->leads(world_.now_with_suspend()))
+        if (is_sending() && log() != nullptr) {
+            term_->core.allow_holding(may_hold);
+            if (may_hold && term_->core.next_read() <= last_needed()) {
+                term_->core.read_to(last_needed());
+                run();
+            }
+        }
+        if (!is_sending() || term_->core.stored() == 0 || log() == nullptr ||
+            !log()->leads(world_.now_with_suspend()))
             return std::nullopt;
+        auto& core = term_->core;
+        backup_tail tail{core.history(), log()->id().high, core.stored(), core.status().last};
+        if (auto* const held = core.held()) {
+            auto const& o = state_->options();
+            tail.last = held->positions.last;
+            tail.fresh = held->cut();
+            tail.keys = o.encrypts_copies ? o.log.packing.encryption : nullptr;
+            tail.held_bytes = held->bytes.size();
+            tail.held_since = times_.of(held->positions.first).began;
+        }
         // The present millisecond may still get commands.
-        auto const age = static_cast<std::uint64_t>(s.age / std::chrono::milliseconds(1)) + 1;
-        auto const now = options_.unix_time_ms();
-        return backup_reach{log()->id().high, s.last, now - (std::min)(now, age)};
+        auto const now = world_.now();
+        auto const age = (now - missing_since(now, tail.last)) / std::chrono::milliseconds(1) + 1;
+        tail.unix_ms = options_.unix_time_ms();
+        tail.unix_ms -= (std::min)(tail.unix_ms, static_cast<std::uint64_t>(age));
+        return tail;
+    }
+
+    void on_journaled(position_range records) override
+    {
+        if (is_sending())
+            term_->core.on_journaled(records);
+    }
+
+    void send_held() override
+    {
+        if (!is_sending())
+            return;
+        term_->core.want(term_->core.next_read() - 1);
+        this->run_later();
     }
 
     void open(waiting<> who) override
@@ -327,12 +363,13 @@ private:
     }
 
     /// When the oldest command that a restore may lack was committed. Now if there is none.
-    time_point missing_since(time_point now) const
+    /// @param promised  counts as stored, with all records before it
+    time_point missing_since(time_point now, position promised = 0) const
     {
         bool const knows = term_ && term_->core.knows_storage();
         if (!knows && (term_ || !disk_))
             return unknown_since_.value_or(now);
-        auto const next = (knows ? term_->core.status() : earlier_).last + 1;
+        auto const next = (std::max)((knows ? term_->core.status() : earlier_).last, promised) + 1;
         if (next > times_.last() || (log() && next > last_needed()))
             return now;
         return times_.is_undated(next) ? undated_since_ : times_.of(next).began;
@@ -378,6 +415,12 @@ private:
                         });
     }
 
+    /// The storage must end before it. The next leader may have sent more than a closing member has.
+    position next_position() const
+    {
+        return closing_.log() && !disk_ ? ~position{0} : log()->entries().next;
+    }
+
     void begin_term()
     {
         term_ = std::make_shared<term>(options_);
@@ -393,7 +436,8 @@ private:
                                           o.snapshot_every_bytes == 0,
                                           o.snapshots.keys,
                                           lacks_last_records_,
-                                          has_lost_lock_};
+                                          has_lost_lock_,
+                                          static_cast<bool>(read_runs_)};
         try {
             if (!storage_) {
                 storage_ = connect_();
@@ -408,30 +452,57 @@ private:
             refused = disk_->hold_all();
         if (refused)
             return term_failed(refused);
-        // The next leader may have sent more than a closing member has.
-        auto const next = closing_.log() && !disk_ ? ~position{0} : log()->entries().next;
-        job([next](backup_archive& a, any_files& files, auto const& now,
-                   error_code& ec) { return a.inspect(files, now, next, ec); },
+        job([next = next_position()](backup_archive& a, any_files& files, auto const& now,
+                                     error_code& ec) { return a.inspect(files, now, next, ec); },
             [this](error_code ec, backup_archive::inspection found) {
                 if (ec)
                     return term_failed(ec);
                 if (found.waits)
                     return wait_for_lock(found.waits);
-                auto& end = found.end;
-                if (closing_.log() && !disk_ && end.next > last_needed()) {
-                    closing_.on_successor(end.next - 1);
-                    return end_term({});
-                }
-                // Undated records that the storage lacks count as being as old as its last part.
-                if (auto const ms = options_.unix_time_ms();
-                    times_.is_undated(end.next) && end.unix_ms != 0 && end.unix_ms < ms)
-                    unknown_since_ = undated_since_ =
-                        world_.now() - std::chrono::milliseconds(ms - end.unix_ms);
-                if (end.next < log()->entries().first)
-                    note_gap();
-                term_->core.on_inspected(std::move(end), log()->entries());
-                follow();
+                if (read_runs_)
+                    return read_journals(std::move(found.end));
+                continue_after(std::move(found.end));
             });
+    }
+
+    /// The log may have dropped the records that an earlier leader held, or may lack their times.
+    void read_journals(backup_end end)
+    {
+        read_runs_(this->on_loop([this, of = std::weak_ptr(term_), end = std::move(end)](
+                                     error_code unread, std::vector<backup_run> runs) {
+            if (of.expired() || log() == nullptr)
+                return;
+            if (unread) {
+                term_failed(unread);
+                return run();
+            }
+            job([end, runs = std::move(runs), next = next_position()](
+                    backup_archive& a, any_files&, auto const& now,
+                    error_code& ec) { return a.adopt(end, runs, now, next, ec); },
+                [this](error_code ec, backup_end adopted) {
+                    if (ec)
+                        return term_failed(ec);
+                    continue_after(std::move(adopted));
+                });
+        }));
+    }
+
+    void continue_after(backup_end end)
+    {
+        auto const next = (std::max)(end.next, end.journaled.positions.last + 1);
+        if (closing_.log() && !disk_ && next > last_needed()) {
+            closing_.on_successor(next - 1);
+            return end_term({});
+        }
+        // Undated records that the storage lacks count as being as old as its last part.
+        if (auto const ms = options_.unix_time_ms(),
+            end_ms = (std::max)(end.unix_ms, end.journaled.last_group.unix_ms);
+            times_.is_undated(end.next) && end_ms != 0 && end_ms < ms)
+            unknown_since_ = undated_since_ = world_.now() - std::chrono::milliseconds(ms - end_ms);
+        if (next < log()->entries().first)
+            note_gap();
+        term_->core.on_inspected(std::move(end), log()->entries());
+        follow();
     }
 
     void follow()
@@ -705,10 +776,7 @@ private:
 
     // -- the state's close
 
-    position last_stored() const
-    {
-        return is_sending() ? term_->core.status().last : earlier_.last;
-    }
+    position last_stored() const { return is_sending() ? term_->core.stored() : earlier_.last; }
     bool has_sent_rest() const { return closing_.stored(last_stored()) >= last_needed(); }
 
     /// Ends the backup once the close has nothing more to wait for.
@@ -833,6 +901,7 @@ private:
     std::unique_ptr<disk_feed<World>> disk_; ///< Null for a group.
     std::shared_ptr<backup_storage> storage_;
     storage_factory connect_;
+    run_source read_runs_; ///< Empty unless it is a shard's.
     backup_options options_;
     life_cycle life_;
     bool is_abandoned_ = false;

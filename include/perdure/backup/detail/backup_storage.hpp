@@ -108,6 +108,9 @@ public:
     }
     virtual backup_object find(std::string const& name, error_code&) = 0;
     virtual void put(std::string const& name, std::span<std::byte const>, error_code&) = 0;
+    /// The caller will remove these objects after the next put(). An object store then takes them
+    /// from its catalogue in the same request.
+    virtual void expect_removal(std::vector<std::string> const& names) = 0;
     /// Whether put() works after open() was refused. Such a lock cannot be taken from its holder.
     virtual bool puts_unlocked() const = 0;
     virtual void begin_file(std::string const& name, error_code&) = 0;
@@ -298,6 +301,11 @@ public:
             upload.commit(ec);
         if (ec == boost::system::errc::file_exists) // An earlier attempt has taken effect.
             ec = {};
+    }
+    void expect_removal([[maybe_unused]] std::vector<std::string> const& names) override
+    {
+        if constexpr (has_catalogue)
+            storage_of(backend_).replaced = names;
     }
     bool puts_unlocked() const override { return is_own && !has_catalogue; }
     void begin_file(std::string const& name, error_code& ec) override

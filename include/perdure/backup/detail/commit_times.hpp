@@ -22,6 +22,8 @@ namespace perdure::detail {
  */
 class commit_times {
 public:
+    static constexpr std::chrono::milliseconds resolution{10};
+
     struct run {
         position last = 0;
         std::uint64_t unix_ms = 0; ///< When `last` was committed.
@@ -58,7 +60,6 @@ public:
     }
 
 private:
-    static constexpr std::chrono::milliseconds resolution{10};
     static constexpr std::size_t runs_max = 32'768;
 
     /// A run may span 1/512 of its age. Fewer than 22,000 such runs cover a century.

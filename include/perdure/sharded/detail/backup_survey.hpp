@@ -5,17 +5,20 @@
 #define PERDURE_SHARDED_DETAIL_BACKUP_SURVEY_HPP
 
 #include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/commit_times.hpp>
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/backup/restore_options.hpp>
 #include <perdure/error.hpp>
+#include <perdure/sharded/detail/backup_index.hpp>
+#include <perdure/sharded/detail/backup_journal.hpp>
+#include <perdure/sharded/detail/backup_overlay.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
-#include <perdure/sharded/detail/watermark_store.hpp>
-#include <perdure/sharded/detail/watermarks.hpp>
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,7 +28,7 @@ namespace perdure::detail {
 /* Finds out how far the backups of a cluster's shards have come. Its functions block, and change
  * nothing.
  *
- * It reads the watermarks before the shards, and measures a lag only against watermarks. So a backup
+ * It reads the journals before the shards, and measures a lag only against watermarks. So a backup
  * that runs meanwhile causes neither a false loss nor a false lag, however long the survey takes.
  */
 class backup_survey {
@@ -38,36 +41,77 @@ public:
         restorable_range end{}; ///< The last one of the wanted history. Empty if that has no state.
         std::uint64_t reached_ms = 0; ///< It has all commands from before this time.
         bool has_lost_end = false;    ///< A watermark names records that it lacks.
+        std::uint32_t newest_history = 0;
     };
     struct fault {
         std::string storage{};
         error_code cause{};
     };
 
-    /// Reads the index and the watermarks. `connect` outlives this object.
+    /// Reads the index. `connect` outlives this object.
     explicit backup_survey(shard_connector const& connect) : connect_(connect)
     {
         error_code ec;
-        auto const index = watermark_store::objects_of(*connect(watermark_store::index_name), ec);
-        note(watermark_store::index_name, ec);
-        for (auto const& o : index) {
-            if (auto const n = watermark_store::number_after(watermark_store::count_prefix, o.name))
-                counts_.push_back(n);
-            else if (o.name.starts_with(watermark_store::node_prefix))
-                read_node(o.name + '/');
-        }
+        index_ = backup_index::of(objects_of(*connect(backup_index::storage_name), ec));
+        note(backup_index::storage_name, ec);
     }
 
     /// The numbers of shards that the index names. perdure 0.8 wrote no index.
-    std::vector<std::uint64_t> const& counts() const noexcept { return counts_; }
+    std::set<std::uint32_t> counts() const
+    {
+        std::set<std::uint32_t> all;
+        for (auto const& o : index_.owners)
+            all.insert(o.shards);
+        return all;
+    }
     /// The storages that could not be read.
     std::vector<fault> const& faults() const noexcept { return faults_; }
 
     /// Call it once, before the functions below. Of `to`, only the history and the keys count.
-    void read_shards(std::uint32_t count, restore_point const& to)
+    /// @param restores  chooses the shards whose runs stay in memory, for storage_of()
+    void read_shards(std::uint32_t count, restore_point const& to,
+                     backup_journal::shard_filter const& restores)
     {
+        for (auto const& j : index_.journals)
+            read_journal(j.storage_name(), restores);
         for (std::uint32_t n = 0; n != count; ++n)
-            shards_.push_back(read_shard(n, backup_name(n, count), to));
+            shards_.push_back(read_shard(n, count, to));
+    }
+
+    /// A shard's storage, together with its runs.
+    backup_overlay storage_of(std::uint32_t n, std::uint32_t count,
+                              log_packing const& packing) const
+    {
+        return {connect_(backup_name(n, count)),
+                runs_.contains(n) ? runs_.at(n) : std::vector<backup_run>(), packing.encryption};
+    }
+
+    /// The highest one of any shard.
+    std::uint32_t newest_history() const
+    {
+        return shards_.empty()
+                   ? 0
+                   : (std::ranges::max)(shards_, {}, &shard::newest_history).newest_history;
+    }
+
+    /// The shards that the newest cluster has not begun to write. Their newest history is that of the
+    /// cluster which it has replaced, so it does not fit the others.
+    std::vector<std::uint32_t> outdated() const
+    {
+        auto least = newest_history();
+        bool has_owner = false;
+        for (auto const& newest : index_.owners)
+            for (auto const& o : index_.owners)
+                if (o.shards == shards_.size()) {
+                    has_owner = true;
+                    if (newest.history == newest_history() && o.cluster == newest.cluster)
+                        least = (std::min)(least, o.history);
+                }
+        std::vector<std::uint32_t> all;
+        for (std::uint32_t n = 0; has_owner && n != shards_.size(); ++n)
+            if (shards_[n].newest_history != 0 && shards_[n].newest_history < least)
+                all.push_back(n);
+        return all;
     }
 
     std::vector<shard> const& shards() const noexcept { return shards_; }
@@ -107,31 +151,29 @@ private:
             faults_.push_back({storage, ec});
     }
 
-    void read_node(std::string const& name)
+    void read_journal(std::string const& name, backup_journal::shard_filter const& restores)
     {
-        auto const storage = connect_(name);
         error_code ec;
-        watermarks found;
-        // A running node may replace the object after it was listed.
-        for (int attempt = 0; attempt == 0 || (ec && attempt != 3); ++attempt)
-            if (auto const objects = watermark_store::objects_of(*storage, ec = {}); !ec)
-                found = watermark_store::read(*storage, objects, ec);
+        auto const journal = backup_journal::read(*connect_(name), restores, ec);
         note(name, ec);
-        for (auto const& [n, w] : found.shards)
-            claims_.emplace(n, claim{w, found.every_ms});
+        journal.add_runs(runs_);
+        for (auto const& [n, w] : journal.watermarks)
+            claims_.emplace(n, claim{w, journal.every_ms});
     }
 
-    shard read_shard(std::uint32_t n, std::string const& name, restore_point const& to)
+    shard read_shard(std::uint32_t n, std::uint32_t count, restore_point const& to)
     {
-        auto const storage = connect_(name);
+        auto const name = backup_name(n, count);
+        backup_storage_of<backup_overlay> storage(storage_of(n, count, to.packing));
         error_code ec;
-        auto histories = backup_names::by_history(storage->list(ec));
+        auto histories = backup_names::by_history(storage.list(ec));
         if (ec || histories.empty()) {
             note(name, ec);
             return {};
         }
         auto const history = to.history != 0 ? to.history : histories.rbegin()->first;
-        shard s{list_ranges(*storage, to.packing, ec)};
+        shard s{.ranges = list_ranges(storage, to.packing, ec),
+                .newest_history = histories.rbegin()->first};
         note(name, ec);
         for (auto const& r : s.ranges)
             if (r.history == history)
@@ -139,8 +181,7 @@ private:
         watermark latest; // By position first, because a clock may have been ahead.
         for (auto at = claims_.lower_bound(n); at != claims_.end() && at->first == n; ++at) {
             auto const& w = at->second.mark;
-            if (std::ranges::count(histories[history], backup_names::group_owner({w.group, 0}),
-                                   &stored_object::name) == 0)
+            if (!is_owned_by(histories[history], w.group))
                 continue;
             every_ms_ = (std::max)(every_ms_, at->second.every_ms);
             if (w.last > s.end.last) {
@@ -151,12 +192,15 @@ private:
             }
         }
         newest_ms_ = (std::max)(newest_ms_, latest.unix_ms);
-        s.reached_ms = (std::max)(s.end.last_unix_ms, latest.unix_ms);
+        // The last record may share its time with later ones that the backup lacks.
+        constexpr std::uint64_t shared_ms = commit_times::resolution.count();
+        s.reached_ms = (std::max)(s.end.last_unix_ms, latest.unix_ms + shared_ms) - shared_ms;
         return s;
     }
 
     shard_connector const& connect_;
-    std::vector<std::uint64_t> counts_;
+    backup_index index_;
+    shard_runs runs_;
     std::multimap<std::uint32_t, claim> claims_; ///< By shard, of all nodes and clusters.
     std::vector<shard> shards_;
     std::vector<fault> faults_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SHARDED_DETAIL_RESTORE_NODE_HPP
 #define PERDURE_SHARDED_DETAIL_RESTORE_NODE_HPP
 
+#include <perdure/backup/detail/backup_notes.hpp>
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/error.hpp>
 #include <perdure/sharded/detail/backup_survey.hpp>
@@ -41,13 +42,19 @@ inline std::string restoring_text(std::uint32_t shard, std::uint32_t shards)
             "; to restore what it has, set restore_point::accepts_lag, or pass --accept-lag");
 }
 
+inline std::string outdated_text(backup_survey const& survey)
+{
+    return "shard " + list_text(survey.outdated()) + " has not begun history " +
+           std::to_string(survey.newest_history()) +
+           "; name an older one with restore_point::history, or with --history";
+}
+
 /// Every node judges all shards, so that none restores a time that another one refuses.
-inline restored_shards judge_backup(shard_connector const& connect, std::uint32_t shards,
+inline restored_shards judge_backup(backup_survey const& survey, std::uint32_t shards,
                                     restore_point const& to)
 {
-    backup_survey survey(connect);
-    if (!survey.counts().empty())
-        survey.read_shards(shards, to);
+    if (to.history == 0 && !survey.outdated().empty())
+        throw boost::system::system_error(errc::no_snapshot, outdated_text(survey));
     restored_shards done{(std::min)(survey.complete_ms(), to.unix_ms), survey.lagging(to.unix_ms)};
     if (to.accepts_lag)
         return done;
@@ -98,13 +105,17 @@ restored_shards restore_node(World const& world, sharded_options const& options,
     check(ec, "restoring into " + options.directory);
 
     // While one client lives, the next ones reuse its connection and its credentials.
-    auto const first_client = connect(watermark_store::index_name);
-    auto done = judge_backup(connect, options.shards, to);
+    auto const first_client = connect(backup_index::storage_name);
+    backup_survey survey(connect);
+    if (!survey.counts().empty() || to.continues_backup)
+        survey.read_shards(options.shards, to,
+                           [&share](auto n) { return std::ranges::binary_search(share, n); });
+    auto done = judge_backup(survey, options.shards, to);
     for (auto const n : share) {
-        auto const storage = connect(backup_name(n, options.shards));
+        backup_storage_of<backup_overlay> storage(survey.storage_of(n, options.shards, to.packing));
+        auto const path = found.path + '/' + name_of_group(n);
         auto const& shard = done.share[n] =
-            restore_directory(*storage, found.path + '/' + name_of_group(n), to, world.entropy(),
-                              ec, files, options.self);
+            restore_directory(storage, path, to, world.entropy(), ec, files, options.self);
         check(ec, restoring_text(n, options.shards));
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
         if (shard.next_is_undated && done.complete_unix_ms != 0) {
@@ -115,8 +126,14 @@ restored_shards restore_node(World const& world, sharded_options const& options,
         if (progress)
             progress(n, shard);
     }
-    files.rename(restoring, found.path + '/' + node_directory::restored_mark, rename_mode::replace,
-                 ec);
+    // All shards continue in one history, even if an earlier cluster has begun it only in some.
+    if (to.continues_backup)
+        backup_notes::grant_history(files, found.path, survey.newest_history() + 1, ec);
+    else // This may be a drill that repeats a recovery's restore.
+        backup_notes::revoke_history(files, found.path, ec);
+    if (!ec)
+        files.rename(restoring, found.path + '/' + node_directory::restored_mark,
+                     rename_mode::replace, ec);
     if (!ec)
         files.sync_directory(found.path, ec);
     check(ec, "restoring into " + options.directory);

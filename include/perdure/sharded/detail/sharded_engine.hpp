@@ -35,6 +35,8 @@
 
 namespace perdure::detail {
 
+struct shard_map;
+
 /// The progress of one node's backup.
 struct node_backup_status {
     std::chrono::nanoseconds age{};          ///< The highest backup_status::age of its shards.
@@ -49,7 +51,7 @@ public:
     virtual void on_copy(std::uint32_t shard, std::uint32_t shards,
                          std::shared_ptr<state_engine> const&) = 0;
     /// The node calls it at least once a second, as soon as it has a map.
-    virtual node_backup_status step(member_id self, std::uint64_t cluster) = 0;
+    virtual node_backup_status step(member_id self, shard_map const&) = 0;
 
 protected:
     ~copy_observer() = default;

@@ -353,7 +353,7 @@ private:
             return;
         std::optional<node_backup_status> own;
         if (auto const backup = backup_.lock())
-            own = backup->step(options_.self, map->identity);
+            own = backup->step(options_.self, *map);
         std::vector<std::uint32_t> led;
         for (auto const& [n, c] : copies_->all())
             if (n != map_group && c.serves && c.status.leader == options_.self)

@@ -84,6 +84,7 @@ public:
     bool batches = false;
     std::uint64_t reserved_id = 0;        // Pending, and given to no upload yet. 0: none.
     std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
+    std::vector<std::string> replaced;    // The next commit removes these entries.
     std::uint64_t dead_owner = 0;         // An opening may replace this one,
     std::uint64_t dead_revision = 0;      // but only in this revision, unless that is 0.
     bool ignores_conditions = false;      // The opening has found this out about the store.
@@ -305,6 +306,17 @@ public:
             remove_leftovers(later);
     }
 
+    // Moves these entries to the pending uploads, whose parts the next removal deletes.
+    static void unlist(object_catalogue& c, std::span<std::string const> names)
+    {
+        std::erase_if(c.entries, [&](object_catalogue::entry const& e) {
+            if (e.put_aside || std::ranges::find(names, e.name) == names.end())
+                return false;
+            c.pending.push_back({e.id, (std::max<std::uint64_t>)(e.parts(), 1)});
+            return true;
+        });
+    }
+
     // Removes objects with one change of the catalogue, and repeats the deletions that have failed.
     void remove(std::span<std::string const> names, error_code& ec)
     {
@@ -314,14 +326,7 @@ public:
             return !e.put_aside && std::ranges::find(names, e.name) != names.end();
         };
         if (!ec && std::ranges::any_of(catalogue.entries, is_named))
-            update(
-                [&](object_catalogue& c, error_code&) {
-                    for (auto const& e : c.entries)
-                        if (is_named(e))
-                            c.pending.push_back({e.id, (std::max<std::uint64_t>)(e.parts(), 1)});
-                    std::erase_if(c.entries, is_named);
-                },
-                ec);
+            update([&](object_catalogue& c, error_code&) { unlist(c, names); }, ec);
         if (ec || owner == 0)
             return;
         for (auto const& u : catalogue.pending) // Uploads in flight have no number of parts.

@@ -69,6 +69,7 @@ public:
     void commit(error_code& ec)
     {
         ec = {};
+        auto const replaced = std::exchange(storage_->replaced, {});
         if (!buffer_.empty() || sending_)
             store(true, ec);
         if (ec)
@@ -87,6 +88,7 @@ public:
                 }
                 commit_requested_ = true;
                 std::erase_if(c.pending, [&](auto const& u) { return u.id == id_; });
+                storage_->unlist(c, replaced);
                 c.add({name_, id_, size_, storage_->part_size(), false});
                 if (storage_->batches && storage_->reserved_id == 0) {
                     reserved = c.next_id++;
