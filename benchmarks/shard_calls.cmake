@@ -1,1 +1,1 @@
-perdure_benchmark(shard_calls PARTS sharded)
+perdure_benchmark(shard_calls PARTS sharded LINK perdure::compiled_sharded)

@@ -4,10 +4,11 @@
 /* The processor time of a call to a sharded state, by the number of its shards.
  *
  * Three nodes with default options have a thread each, and talk over loopback. Each keeps a number
- * of calls in flight. Their files are in memory. A figure is the processor time of all nodes, with
- * the kernel's, and is the median of five turns.
+ * of calls in flight, or three clients do. The files are in memory. A figure is the processor time
+ * of all nodes and clients, with the kernel's, and is the median of five turns.
  *
  *     benchmark_shard_calls [--smoke]
+ *     benchmark_shard_calls SHARDS read|write|all IN_FLIGHT node|client      one figure, for a profiler
  */
 
 #include "support/measure.hpp"
@@ -69,13 +70,15 @@ struct table {
 
 enum class call : std::uint8_t { read, write, read_all };
 
+enum class caller : std::uint8_t { node, client };
+
 constexpr std::uint64_t keys = 10'000;
 
-/// A node with its thread and its callers. Another thread calls the public functions.
+/// A node or client with its thread and its callers. Another thread calls the public functions.
 class busy_node {
 public:
-    explicit busy_node(perdure::sharded_options const& o)
-        : node_(io_, o), next_key_(keys / 3 * o.self)
+    busy_node(perdure::sharded_options const& o, std::uint64_t first_key)
+        : node_(io_, o), next_key_(first_key)
     {
         node_.async_open([this](error_code ec) { note(ec); });
         thread_ = std::thread([this, work = asio::make_work_guard(io_)] { io_.run(); });
@@ -125,7 +128,8 @@ private:
 
     void start(call what)
     {
-        auto const key = next_key_++ % keys;
+        // Keys in their order would find the rows of a single shard in the cache.
+        auto const key = next_key_++ * 7919 % keys;
         auto const next = [this, what](error_code ec, auto const&) {
             note(ec);
             ++ended_;
@@ -160,24 +164,33 @@ public:
         o.storage.on_health = [](perdure::health_event const&) {}; // A long founding has problems.
         for (o.self = 1; o.self <= o.nodes.size(); ++o.self) {
             o.directory = (root_.path / std::to_string(o.self)).string();
-            nodes_.push_back(std::make_unique<busy_node>(o));
+            nodes_.push_back(std::make_unique<busy_node>(o, keys / 3 * o.self));
         }
+        client_options_.nodes = o.nodes;
         await([this] { return std::ranges::all_of(nodes_, &busy_node::is_settled); });
-        with_calls(call::write, 256, [&] { await([&] { return is_smoke || ended() >= keys; }); });
+        with_calls(nodes_, call::write, 256,
+                   [&] { await([&] { return is_smoke || ended() >= keys; }); });
     }
 
-    /// Processor microseconds for each call. @param in_flight  on each node
-    double measure(call what, int in_flight)
+    /// Processor microseconds for each call. @param in_flight  on each node or client
+    double measure(call what, int in_flight, caller who = caller::node)
     {
+        while (who == caller::client && clients_.size() != nodes_.size())
+            clients_.push_back(
+                std::make_unique<busy_node>(client_options_, keys / 3 * clients_.size()));
+        await([this] { return std::ranges::all_of(clients_, &busy_node::is_settled); });
         double time = 0;
-        with_calls(what, in_flight, [&] {
+        with_calls(who == caller::client ? clients_ : nodes_, what, in_flight, [&] {
             take_turn(); // The load becomes steady.
             time = benchmark::median_of({.repetitions = 5}, [this] { return take_turn(); });
         });
+        clients_.clear();
         return time;
     }
 
 private:
+    using callers = std::vector<std::unique_ptr<busy_node>>;
+
     struct directory {
         std::filesystem::path path =
             (std::filesystem::exists("/dev/shm") ? "/dev/shm"
@@ -212,8 +225,9 @@ private:
     {
         for (auto waited = 0ms;; waited += turn_) {
             std::this_thread::sleep_for(turn_);
-            for (auto const& n : nodes_)
-                n->check();
+            for (auto const* const all : {&nodes_, &clients_})
+                for (auto const& n : *all)
+                    n->check();
             if (is_reached())
                 return;
             if (waited > 100s)
@@ -221,19 +235,24 @@ private:
         }
     }
 
-    void with_calls(call what, int in_flight, std::function<void()> const& meanwhile)
+    void with_calls(callers const& all, call what, int in_flight,
+                    std::function<void()> const& meanwhile) const
     {
-        for (auto const& n : nodes_)
+        for (auto const& n : all)
             n->begin_calling(what, in_flight);
         meanwhile();
-        for (auto const& n : nodes_)
+        for (auto const& n : all)
             n->end_calling();
-        await([this] { return std::ranges::all_of(nodes_, &busy_node::is_idle); });
+        await([&all] { return std::ranges::all_of(all, &busy_node::is_idle); });
     }
 
     std::uint64_t ended() const
     {
-        return nodes_[0]->ended() + nodes_[1]->ended() + nodes_[2]->ended();
+        std::uint64_t sum = 0;
+        for (auto const* const all : {&nodes_, &clients_})
+            for (auto const& n : *all)
+                sum += n->ended();
+        return sum;
     }
 
     double take_turn() const
@@ -246,7 +265,8 @@ private:
     }
 
     directory root_;
-    std::vector<std::unique_ptr<busy_node>> nodes_;
+    callers nodes_, clients_;
+    perdure::sharded_options client_options_;
     std::chrono::milliseconds turn_;
 };
 
@@ -269,13 +289,16 @@ void measure_all(bool is_smoke)
 
     c = nullptr;
     c = std::make_unique<cluster>(some, is_smoke);
-    print_row("a read, " + shards(some) + ", 64 in flight", c->measure(call::read, 64), "one shard",
-              read);
-    print_row("a write, " + shards(some) + ", 64 in flight", c->measure(call::write, 64),
-              "one shard", write);
+    for (auto const what : {call::read, call::write}) {
+        auto const name = (what == call::read ? "a read, " : "a write, ") + shards(some);
+        auto const on_node = c->measure(what, 64);
+        print_row(name + ", 64 in flight", on_node, "one shard", what == call::read ? read : write);
+        print_row(name + ", 64 in flight, through a client", c->measure(what, 64, caller::client),
+                  "on a node", on_node);
+    }
     print_row("`async_query_all`, " + shards(some) + ", one in flight",
               c->measure(call::read_all, 1),
-              "one shard: a lone read, and " + std::to_string(some) + " of the first row",
+              "one shard: a lone read, and " + std::to_string(some) + " reads with 64 in flight",
               lone_read + some * read);
     auto const busy_write = c->measure(call::write, 1024);
 
@@ -283,6 +306,20 @@ void measure_all(bool is_smoke)
     c = std::make_unique<cluster>(many, is_smoke);
     print_row("a write, " + shards(many) + ", 1024 in flight", c->measure(call::write, 1024),
               shards(some), busy_write);
+}
+
+void measure_one(std::vector<std::string> const& words)
+{
+    std::map<std::string, call> const calls{
+        {"read", call::read}, {"write", call::write}, {"all", call::read_all}};
+    if (!calls.contains(words[1]) || (words[3] != "node" && words[3] != "client"))
+        throw std::invalid_argument(
+            "the arguments are SHARDS read|write|all IN_FLIGHT node|client");
+    cluster c(static_cast<std::uint32_t>(std::stoul(words[0])), false);
+    std::fputs("The cluster is ready.\n", stderr);
+    std::printf("%.3g processor µs\n",
+                c.measure(calls.at(words[1]), std::stoi(words[2]),
+                          words[3] == "client" ? caller::client : caller::node));
 }
 
 } // namespace
@@ -294,7 +331,10 @@ try {
         files.rlim_cur = files.rlim_max;
         ::setrlimit(RLIMIT_NOFILE, &files);
     }
-    measure_all(benchmark::settings::from(argc, argv).smoke);
+    if (argc == 5)
+        measure_one({argv + 1, argv + argc});
+    else
+        measure_all(benchmark::settings::from(argc, argv).smoke);
     return 0;
 } catch (std::exception const& e) {
     std::fprintf(stderr, "benchmark_shard_calls: %s\n", e.what());

@@ -101,6 +101,10 @@ def three_digits(figure: float) -> str:
     return f"{float(f'{figure:.3g}'):,.12g}".replace(",", " ")
 
 
+def ratios(ours: list[float], theirs: list[float]) -> str:
+    return ", ".join(f"{a / b:.2f}" for a, b in zip(ours, theirs))
+
+
 def print_row(*cells: str | float) -> None:
     texts = (cell if isinstance(cell, str) else three_digits(cell) for cell in cells)
     print("| " + " | ".join(texts) + " |", flush=True)
@@ -129,6 +133,7 @@ class Comparison:
     build: Path = BUILD
     rows: list[str] = field(default_factory=lambda: list(ROWS))
     brief: bool = False
+    megabytes: list[int] = field(default_factory=lambda: [200, 2000])
 
     def in_turns(self, entries: list[tuple[Contender, int]], command_bytes: int, in_flight: list[int]) -> Runs:
         """All members stay up, so that turns follow each other closely. A shared disk changes its speed within seconds."""
@@ -233,6 +238,79 @@ class Comparison:
                 ours, theirs = (m.best(runs[contender, groups, n] for contender in settings) for settings in shown.values())
                 print_row(str(n), m.name, m.median(ours), m.median(theirs), m.ratio(ours, theirs))
 
+    def busy_shards(self) -> None:
+        """Each run starts new processes, because runs differ more than the turns within one."""
+        loads = {"writes of 256 B": "run", "nine reads for each write": "mix"}
+        peers = tuned_go("dragonboat", "WORKERS=1")
+
+        def one_run() -> dict[tuple[Contender, str], float]:
+            rates = {}
+            for contender in random.sample([SHARDED, *peers], 1 + len(peers)):
+                with started(contender, 64, 256, self.directory, self.build) as members:
+                    members.leaders()
+                    members.run_on([0, 1, 2], 64, self.seconds / 5)  # To warm up, while the leaders spread.
+                    for kind in loads.values():
+                        orders = [kind, "each"] if kind == "mix" and contender in peers else [kind]
+                        rates[contender, kind] = max(members.run_on([0, 1, 2], 1024, self.seconds / 4, order).rate for order in orders)
+            return rates
+
+        runs = [retried(one_run) for _ in range(self.turns)]
+        print_header("64 shards, 1 024 in flight on each node", "calls a second", "dragonboat's", "ratio in each run")
+        for name, kind in loads.items():
+            ours = [run[SHARDED, kind] for run in runs]
+            theirs = [max(run[peer, kind] for peer in peers) for run in runs]
+            print_row(name, statistics.median(ours), statistics.median(theirs), ratios(ours, theirs))
+
+    def group_runs(self) -> None:
+        """Two ratios of the headline table, with new processes for each run."""
+        print_header("one group", "commands a second", "beside", "its commands a second", "ratio in each run")
+        for load, row, other in ("256 B, 1 024 in flight", "256x1024", "dragonboat"), ("64 KiB, 64 in flight", "65536x64", "floor, direct I/O"):
+            command_bytes, n = ROWS[row]
+            entries = [(contender, 1) for contender in (PERDURE, *ONE_GROUP[other])]
+            runs = [retried(lambda: replace(self, turns=1).in_turns(entries, command_bytes, [n])) for _ in range(self.turns)]
+            ours = [run[PERDURE, 1, n][0].rate for run in runs]
+            theirs = [max(run[peer, 1, n][0].rate for peer in ONE_GROUP[other]) for run in runs]
+            print_row(load, statistics.median(ours), other, statistics.median(theirs), ratios(ours, theirs))
+
+    def growth(self) -> None:
+        def grow(program: str, groups: int, megabytes: int) -> tuple[float, float]:
+            each = megabytes * 1_000_000 // 4000 // 3
+            with started(Contender(program, "ELECTION_MS=1000 GROWS=1"), groups, 4000, self.directory, self.build) as members:
+                members.leaders()
+                members.run_on([0, 1, 2], 128, 1000, most=each)
+                return members.written_mb(), members.restart(3 * each)
+
+        print_header("a state of values of 4 KB", "64 shards", "a plain group", "ratio")
+        for megabytes in self.megabytes:
+            ours, plain = retried(lambda: grow("sharded", 64, megabytes)), retried(lambda: grow("perdure", 1, megabytes))
+            for name, a, b in zip(("MB that a node writes", "seconds of a restart after a kill of all"), ours, plain):
+                print_row(f"{three_digits(megabytes)} MB: {name}", a, b, f"{a / b:.2f}")
+
+    def fourth_node(self) -> None:
+        print_header("1 024 small shards, 16 calls in flight", "seconds", "failed calls", "p99 latency, ms", "moved copies", "an even share")
+        with started(Contender("sharded"), 1024, 256, self.directory, self.build, count=4) as members:
+            members.await_placement()
+            members.run_on([0], 1024, 100, most=1024)
+            seconds, failed, tail, moved = map(float, members.ask("add 16"))
+        print_row("3 nodes become 4", seconds, failed, 1e3 * tail, moved, 1024 * 3 / 4)
+
+    def most_shards(self) -> None:
+        shards = 8192
+        print_header("8 192 shards on three nodes", "figure")
+        with started(Contender("sharded", "GROWS=1"), shards, 100, self.directory, self.build) as members:
+            began = time.monotonic()
+            members.await_placement()
+            print_row("founding, seconds", time.monotonic() - began)
+            rows = 8 * shards
+            print_row("writes a second, with one in flight on each shard", members.run_on([0], shards, 1000, most=rows).rate)
+            time.sleep(self.seconds)
+            before = members.processor_seconds()
+            time.sleep(self.seconds / 2)
+            print_row("an idle node, % of a core", 100 * (members.processor_seconds() - before) / (self.seconds / 2) / 3)
+            print_row("a node's memory, MB", members.memory_mb("VmRSS"))
+            print_row("a node's descriptors", str(members.descriptors()))
+            print_row("a restart after a kill of all, seconds", members.restart(rows))
+
     def idle_shards(self) -> None:
         print_header("idle shards, in each process", "% of a core", "descriptors", "disk, MB", "memory, MB")
         with started(Contender("sharded"), 256, 256, self.directory, self.build) as members:
@@ -274,14 +352,18 @@ class Comparison:
 def main() -> None:
     tables = {"one": Comparison.one_group, "secret": Comparison.with_secret, "many": Comparison.many_groups, "idle": Comparison.idle,
               "failover": Comparison.failover, "memory": Comparison.memory, "sharded": Comparison.sharded,
-              "idle-shards": Comparison.idle_shards, "moves": Comparison.moves}
+              "idle-shards": Comparison.idle_shards, "moves": Comparison.moves, "busy-shards": Comparison.busy_shards,
+              "group-runs": Comparison.group_runs, "growth": Comparison.growth, "fourth-node": Comparison.fourth_node,
+              "most-shards": Comparison.most_shards}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=tables, help="print just this table")
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="of one group: bytes x commands in flight (all)")
     parser.add_argument("--brief", action="store_true", help="of one group: only perdure's defaults, the peers and the floor with direct I/O")
     parser.add_argument("--against", nargs="+", type=Path, default=[], metavar="BUILD",
                         help="instead of the tables, compare one group with the perdure_member of each of these directories")
-    parser.add_argument("--turns", type=int, default=5, help="of the tables one, secret, many and sharded (5)")
+    parser.add_argument("--turns", type=int, default=5, help="of the tables one, secret, many, sharded, busy-shards and group-runs (5)")
+    parser.add_argument("--megabytes", nargs="+", type=int, default=[200, 2000],
+                        help="the states of the table growth, which needs up to 8 times that of memory, and 12 times of disk (200 2000)")
     parser.add_argument("--seconds", type=float, default=10, help="a turn ends after this time, or after 256 MiB of commands (10)")
     parser.add_argument("--build", type=Path, default=BUILD, help="the directory of the members' programs (the one that compare.sh fills)")
     parser.add_argument("--directory", type=Path, default=BUILD, help="on the disk to measure, with 5 GB free (the build directory)")
@@ -295,7 +377,7 @@ def main() -> None:
             parser.error(f"{build} has no perdure_member; compare.sh builds it in build/benchmarks/benchmarks")
     most_descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_descriptors, most_descriptors))
-    comparison = Comparison(given.turns, given.seconds, given.directory, given.build, given.rows, given.brief)
+    comparison = Comparison(given.turns, given.seconds, given.directory, given.build, given.rows, given.brief, given.megabytes)
     if given.against:
         comparison.against(given.against)
         return

@@ -16,13 +16,32 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <iostream>
 #include <iterator>
+#include <map>
+#include <random>
 #include <string>
 #include <thread>
 #include <vector>
 
 namespace benchmark {
+
+/// With the variable GROWS, each command has new random bytes, and the state keeps it as a row.
+inline bool const state_grows = std::getenv("GROWS") != nullptr;
+
+/// The rows of such a state.
+struct table {
+    std::map<std::uint64_t, std::string> rows;
+
+    void put(std::string const& command)
+    {
+        std::uint64_t key = 0;
+        std::memcpy(&key, command.data(), std::min(sizeof key, command.size()));
+        rows[key] = command;
+    }
+    void serialize(auto& archive, unsigned) { archive& rows; }
+};
 
 struct member_arguments {
     explicit member_arguments(char** argv)
@@ -34,11 +53,23 @@ struct member_arguments {
     {
     }
 
+    std::string const& next_command()
+    {
+        if (state_grows)
+            for (std::size_t at = 0; at + sizeof(std::uint64_t) <= command.size();
+                 at += sizeof(std::uint64_t)) {
+                std::uint64_t const word = random();
+                std::memcpy(command.data() + at, &word, sizeof word);
+            }
+        return command;
+    }
+
     unsigned self;
     std::string directory;
     std::size_t groups;
     std::string command;
     std::array<std::string, 3> ports;
+    std::mt19937_64 random{std::random_device()()};
 };
 
 /// Counts and times the commands of one order "run".
@@ -63,6 +94,7 @@ public:
         ++given_;
         return true;
     }
+    std::size_t given() const { return given_; }
     /// When the last command ended.
     clock::time_point now() const { return now_; }
     void ended(clock::time_point given_at, clock::time_point now)
@@ -100,6 +132,11 @@ private:
 inline void answer_status(std::size_t with_leader, std::size_t led, std::size_t applied)
 {
     std::cout << with_leader << ' ' << led << ' ' << applied << '\n' << std::flush;
+}
+
+inline void answer_rows(std::size_t rows)
+{
+    std::cout << rows << '\n' << std::flush;
 }
 
 /// Runs a `Member(io, arguments)`, and gives it the orders until the input ends.

@@ -9,6 +9,9 @@ It answers each line of its input with one line, and exits if a command fails:
     lead                         the same, and the member asks to lead all groups
     run IN_FLIGHT SECONDS MOST   commands that ended, and in seconds: the run, the median latency, its 99th percentile, and the
                                  longest pause in which no command ended
+    mix IN_FLIGHT SECONDS MOST   the same with nine linearizable reads for each command; only for `sharded` and dragonboat
+    each IN_FLIGHT SECONDS MOST  as mix, with a goroutine for each call in flight; only for dragonboat
+    rows                         the rows that linearizable reads of all groups find; only for perdure, and too few while it opens
 
 A run spreads its commands evenly over the groups, and gives a new one when one ends, until SECONDS have passed or MOST are given.
 """
@@ -62,9 +65,10 @@ def wait_until(condition: Callable[[], bool], seconds: float, pause: float) -> b
 
 
 class Members:
-    def __init__(self, name: str, processes: list[subprocess.Popen[bytes]], directory: Path, groups: int) -> None:
+    def __init__(self, name: str, start: Callable[[], list[subprocess.Popen[bytes]]], directory: Path, groups: int) -> None:
         self.name = name
-        self.processes = processes
+        self.start = start
+        self.processes = start()
         self.directory = directory
         self.groups = groups
 
@@ -106,10 +110,10 @@ class Members:
         wait_until(lambda: not self.hold_removed_files(), 5, 0.02)  # Freeing them would slow the next contender's disk.
         return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency, 1e6 * tail, 1e3 * pause)
 
-    def run_on(self, members: list[int], in_flight: int, seconds: float) -> Run:
+    def run_on(self, members: list[int], in_flight: int, seconds: float, kind: str = "run", most: int = 1 << 40) -> Run:
         """Commands enter at each of these members, whoever leads. The latencies are those of the slowest one."""
         before = self.processor_seconds()
-        order = f"run {in_flight} {seconds} {1 << 40}"
+        order = f"{kind} {in_flight} {seconds} {most}"
         for member in members:
             self.tell(order, member)
         counts, times, latencies, tails, pauses = zip(*(map(float, self.answer(order, member)) for member in members))
@@ -121,9 +125,40 @@ class Members:
 
     def leaders(self) -> list[int]:
         """Waits until each group has a leader. Returns the members that lead."""
-        if not wait_until(lambda: sum(self.status(member).led for member in range(3)) == self.groups, 60, 0.2):
+        if not wait_until(lambda: sum(self.status(member).led for member in range(3)) == self.groups, 120, 0.2):
             raise Disturbed(f"a group of {self.name} has no leader")
         return [member for member in range(3) if self.status(member).led]
+
+    def await_placement(self) -> None:
+        """Waits until all shards are founded, and each has a leader."""
+        if not wait_until(lambda: self.ask("misplaced") == ["0"], 300, 0.5):
+            raise Disturbed(f"{self.name} did not found its shards")
+        self.leaders()
+
+    def restart(self, rows: int) -> float:
+        """Kills all members, and starts them again. Returns the seconds until each of them reads all rows."""
+        for process in self.processes:
+            process.kill()
+        for process in self.processes:
+            process.wait()
+        began = time.monotonic()
+        self.processes = self.start()
+        for member in range(3):
+            if not wait_until(lambda: self.ask("rows", member) == [str(rows)], 300, 0.05):
+                raise Disturbed(f"member {member + 1} of {self.name} did not find its {rows} rows")
+        return time.monotonic() - began
+
+    def written_mb(self) -> float:
+        """What a member has given to the disk, on average, once that has stopped growing. Files in memory do not count."""
+        def now() -> float:
+            lines = (line for process in self.processes for line in Path(f"/proc/{process.pid}/io").read_text().splitlines())
+            return sum(int(line.split()[1]) for line in lines if line.startswith("write_bytes")) / len(self.processes) / 1e6
+
+        while True:  # A snapshot may be in progress, and its trial only takes processor time.
+            written, busy = now(), self.processor_seconds()
+            time.sleep(1)
+            if now() - written < 1 and self.processor_seconds() - busy < 0.2:
+                return now()
 
     def hold_removed_files(self) -> bool:
         for link in (link for process in self.processes for link in Path(f"/proc/{process.pid}/fd").iterdir()):
@@ -171,11 +206,15 @@ def started(contender: Contender, groups: int, command_bytes: int, under: Path, 
     environment["MORE_PORTS"] = ",".join(ports[3:])
     with ExitStack() as cleanup:
         directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(dir=under)))
-        processes = []
-        for member in map(str, range(1, count + 1)):
-            command = [str(program), member, str(directory / member), str(groups), str(command_bytes), *ports[:3]]
-            process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-            processes.append(cleanup.enter_context(process))
-        for process in processes:
-            cleanup.callback(process.kill)
-        yield Members(contender.program, processes, directory, groups)
+
+        def start() -> list[subprocess.Popen[bytes]]:
+            processes = []
+            for member in map(str, range(1, count + 1)):
+                command = [str(program), member, str(directory / member), str(groups), str(command_bytes), *ports[:3]]
+                process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+                processes.append(cleanup.enter_context(process))
+            for process in processes:
+                cleanup.callback(process.kill)
+            return processes
+
+        yield Members(contender.program, start, directory, groups)

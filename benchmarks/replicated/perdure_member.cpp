@@ -8,6 +8,7 @@
  *   NO_SPARES     all followers get each command at once
  *   OWN_LOGS      each of several groups has its own log, instead of a shared one
  *   SECRET_FILE   the members have this secret
+ *   GROWS         see member.hpp
  */
 
 #include "member.hpp"
@@ -41,12 +42,15 @@ std::size_t applied = 0; // By all groups.
 
 struct counter {
     std::uint64_t bytes = 0;
+    benchmark::table kept{};
     std::uint64_t apply(std::string const& command)
     {
         ++applied;
+        if (benchmark::state_grows)
+            kept.put(command);
         return bytes += command.size();
     }
-    void serialize(auto& archive, unsigned) { archive& bytes; }
+    void serialize(auto& archive, unsigned) { archive& bytes& kept; }
 };
 using group = perdure::replicated<counter, std::string>;
 
@@ -91,8 +95,10 @@ public:
                 std::make_unique<group>(for_files ? perdure::system_world(io, for_files)
                                                   : perdure::system_world(io.get_executor()),
                                         options));
-            groups_.back()->async_open(
-                [](error_code ec, perdure::replicated_report const&) { check(ec, "opening"); });
+            groups_.back()->async_open([this](error_code ec, perdure::replicated_report const&) {
+                check(ec, "opening");
+                ++opened_;
+            });
         }
     }
 
@@ -107,6 +113,8 @@ public:
                 execute(*groups_[i % groups_.size()]);
             return;
         }
+        if (order == "rows")
+            return count_rows();
         std::size_t with_leader = 0, led = 0;
         for (auto const& g : groups_) {
             auto const leader = g->status().leader;
@@ -121,9 +129,19 @@ public:
     }
 
 private:
+    /// Precondition: there is one group.
+    void count_rows()
+    {
+        if (opened_ == 0)
+            return benchmark::answer_rows(0);
+        groups_.front()->async_query(
+            [](counter const& c) { return c.kept.rows.size(); },
+            [](error_code ec, std::size_t rows) { benchmark::answer_rows(ec ? 0 : rows); });
+    }
+
     void execute(group& g)
     {
-        g.async_execute(given_.command,
+        g.async_execute(given_.next_command(),
                         [this, &g, at = load_->now()](error_code ec, std::uint64_t) {
                             check(ec, "a command");
                             load_->ended(at, load::clock::now());
@@ -137,6 +155,7 @@ private:
     benchmark::member_arguments given_;
     std::optional<asio::thread_pool> pool_;
     std::vector<std::unique_ptr<group>> groups_;
+    std::size_t opened_ = 0;
     std::optional<load> load_;
 };
 

@@ -2,9 +2,12 @@
 // SPDX-License-Identifier: BSL-1.0
 
 /* A node of a sharded state, for members.py. It has the default options, except for ELECTION_MS.
+ * member.hpp explains GROWS.
  *
- * Nodes 4 and 5 have the ports in MORE_PORTS, and wait to be added. Node 3 takes one more order:
+ * Nodes 4 and 5 have the ports in MORE_PORTS, and wait to be added. A node takes further orders:
  *
+ *   misplaced                 answers sharded_status::misplaced; 1 while it has no current map
+ *   add IN_FLIGHT             gives the answer of one phase of `moves`, while node 4 is added
  *   moves IN_FLIGHT SECONDS   measures calls for this time, then while nodes 4 and 5 are added, and then
  *                             while 1 and 2 are drained. For each phase, it answers the seconds, the
  *                             failed calls, their 99th percentile in seconds, and the copies that arrived.
@@ -29,6 +32,7 @@
 #include <optional>
 #include <sstream>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -44,14 +48,19 @@ std::size_t applied = 0; // By all shards.
 struct counter {
     std::uint64_t bytes = 0;
     std::string ballast{};
+    benchmark::table kept{};
     std::uint64_t apply(std::string const& command)
     {
         ++applied;
+        if (benchmark::state_grows)
+            kept.put(command);
         if (command.empty()) // It gives a move something to copy.
             ballast.assign(1'000'000, 'b');
         return bytes += command.size();
     }
-    void serialize(auto& archive, unsigned) { archive& bytes& ballast; }
+    std::size_t rows() const { return kept.rows.size(); }
+    void serialize(auto& archive, unsigned) { archive& bytes& ballast& kept; }
+    static constexpr std::tuple queries{&counter::rows};
     static constexpr bool exactly_once = true;
 };
 
@@ -68,7 +77,10 @@ public:
     node(asio::io_context& io, benchmark::member_arguments given)
         : given_(std::move(given)), all_(nodes()), shards_(io, options())
     {
-        shards_.async_open(check);
+        shards_.async_open([this](error_code ec) {
+            check(ec);
+            is_open_ = true;
+        });
     }
 
     void obey(std::string const& line)
@@ -76,10 +88,20 @@ public:
         std::istringstream words(line);
         std::string order;
         words >> order;
-        if (order == "run") {
+        if (order == "run" || order == "mix") {
+            calls_for_each_write_ = order == "mix" ? 10 : 1;
             load_.emplace(words);
             for (std::uint32_t i = 0; load_->give(); ++i)
-                execute(i);
+                call(i);
+        } else if (order == "rows") {
+            count_rows();
+        } else if (order == "misplaced") {
+            auto const s = shards_.status();
+            std::cout << (s.current ? s.misplaced : 1) << '\n' << std::flush;
+        } else if (order == "add") {
+            std::uint32_t in_flight = 0;
+            words >> in_flight;
+            asio::co_spawn(shards_.get_executor(), measure_adding(in_flight), asio::detached);
         } else if (order == "moves") {
             std::uint32_t in_flight = 0;
             double seconds = 0;
@@ -121,17 +143,33 @@ private:
     }
 
     /// As the peer's callers, each stays with one shard.
-    void execute(std::uint32_t caller)
+    void call(std::uint32_t caller)
     {
-        shards_.async_execute(perdure::shard_key::of_shard(caller), given_.command,
-                              [this, caller, at = load_->now()](error_code ec, std::uint64_t) {
-                                  check(ec);
-                                  load_->ended(at, load::clock::now());
-                                  if (load_->give())
-                                      execute(caller);
-                                  else if (load_->none_in_flight())
-                                      load_->answer();
-                              });
+        auto const key = perdure::shard_key::of_shard(caller);
+        auto const next = [this, caller, at = load_->now()](error_code ec, std::uint64_t) {
+            check(ec);
+            load_->ended(at, load::clock::now());
+            if (load_->give())
+                call(caller);
+            else if (load_->none_in_flight())
+                load_->answer();
+        };
+        if (load_->given() % calls_for_each_write_ == 0)
+            shards_.async_execute(key, given_.next_command(), next);
+        else
+            shards_.async_query(key, &counter::rows, next);
+    }
+
+    void count_rows()
+    {
+        if (!is_open_)
+            return benchmark::answer_rows(0);
+        shards_.async_query_all(&counter::rows, [](error_code, auto const& results) {
+            std::size_t rows = 0;
+            for (auto const& r : results)
+                rows += r.value;
+            benchmark::answer_rows(rows);
+        });
     }
 
     void keep_calling()
@@ -142,6 +180,17 @@ private:
                                   latencies_.push_back(load::clock::now() - at);
                                   keep_calling();
                               });
+    }
+
+    asio::awaitable<void> measure_adding(std::uint32_t in_flight)
+    {
+        while (in_flight-- != 0)
+            keep_calling();
+        shards_.async_add_node(all_.at(3), check);
+        co_await phase([](auto const& s) {
+            return s.nodes.size() == 4 && s.nodes.back().copies != 0 && s.misplaced == 0;
+        });
+        std::cout << '\n' << std::flush;
     }
 
     asio::awaitable<void> measure_moves(std::uint32_t in_flight, double seconds)
@@ -187,6 +236,8 @@ private:
     std::vector<perdure::sharded_node> all_;
     perdure::sharded<counter, std::string> shards_;
     std::optional<load> load_;
+    std::size_t calls_for_each_write_ = 1;
+    bool is_open_ = false;
     std::uint64_t last_key_ = 0;
     std::size_t failures_ = 0;
     std::vector<std::chrono::duration<double>> latencies_;

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -25,25 +26,36 @@ import (
 )
 
 // A concurrent state machine, because that kind gets its commands in batches.
-type counter struct{ bytes uint64 }
+type counter struct {
+	bytes uint64
+	shown atomic.Uint64 // Reads run concurrently with updates.
+}
 
 func (c *counter) Update(batch []statemachine.Entry) ([]statemachine.Entry, error) {
 	for i := range batch {
 		c.bytes += uint64(len(batch[i].Cmd))
 		batch[i].Result.Value = c.bytes
 	}
+	c.shown.Store(c.bytes)
 	member.Applied.Add(int64(len(batch)))
 	return batch, nil
 }
-func (c *counter) Lookup(any) (any, error)       { return nil, errors.ErrUnsupported }
+func (c *counter) Lookup(any) (any, error)       { return c.shown.Load(), nil }
 func (c *counter) PrepareSnapshot() (any, error) { return c.bytes, nil }
 func (c *counter) SaveSnapshot(bytes any, to io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
 	return binary.Write(to, binary.LittleEndian, bytes)
 }
 func (c *counter) RecoverFromSnapshot(from io.Reader, _ []statemachine.SnapshotFile, _ <-chan struct{}) error {
-	return binary.Read(from, binary.LittleEndian, &c.bytes)
+	err := binary.Read(from, binary.LittleEndian, &c.bytes)
+	c.shown.Store(c.bytes)
+	return err
 }
 func (c *counter) Close() error { return nil }
+
+type call struct {
+	request *dragonboat.RequestState
+	isRead  bool
+}
 
 type library struct {
 	host     *dragonboat.NodeHost
@@ -59,13 +71,20 @@ func (l library) Leader(group int) int {
 func (l library) TakeOver(group int) {
 	_ = l.host.RequestLeaderTransfer(uint64(group+1), uint64(member.Self)) // The order is repeated until it works.
 }
-func (l library) Propose(group int) *dragonboat.RequestState {
-	return member.Must(l.host.Propose(l.sessions[group], member.Command, 20*time.Second))
+func (l library) Propose(group int) call {
+	return call{member.Must(l.host.Propose(l.sessions[group], member.Command, 20*time.Second)), false}
 }
-func (l library) Wait(request *dragonboat.RequestState) error {
-	defer request.Release()
-	if result := <-request.AppliedC(); !result.Completed() {
-		return errors.New("dragonboat did not apply a command")
+func (l library) Read(group int) call {
+	return call{member.Must(l.host.ReadIndex(uint64(group+1), 20*time.Second)), true}
+}
+func (l library) Wait(c call) error {
+	defer c.request.Release()
+	if result := <-c.request.AppliedC(); !result.Completed() {
+		return errors.New("dragonboat did not complete a call")
+	}
+	if c.isRead {
+		_, err := l.host.ReadLocalNode(c.request, nil)
+		return err
 	}
 	return nil
 }

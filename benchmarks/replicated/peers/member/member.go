@@ -52,6 +52,11 @@ type Library[Pending any] interface {
 	Wait(Pending) error
 }
 
+// A Reader is a Library that also has linearizable reads.
+type Reader[Pending any] interface {
+	Read(group int) Pending
+}
+
 // Serve answers orders until the input ends.
 func Serve[Pending any](library Library[Pending]) {
 	for input := bufio.NewReader(os.Stdin); ; {
@@ -59,11 +64,24 @@ func Serve[Pending any](library Library[Pending]) {
 		if _, err := fmt.Fscan(input, &order); err != nil {
 			return
 		}
-		if order == "run" {
+		if order == "run" || order == "mix" || order == "each" {
 			var inFlight, most int
 			var seconds float64
 			Must(fmt.Fscan(input, &inFlight, &seconds, &most))
-			run(library, inFlight, time.Duration(seconds*1e9), most)
+			start := func(group, _ int) Pending { return library.Propose(group) }
+			callers := Groups // One goroutine for each command would cost the libraries time.
+			if order != "run" {
+				start = func(group, number int) Pending {
+					if number%10 == 0 {
+						return library.Propose(group)
+					}
+					return library.(Reader[Pending]).Read(group)
+				}
+				if order == "each" { // No read then waits for an earlier write of its goroutine.
+					callers = inFlight
+				}
+			}
+			run(start, library.Wait, callers, inFlight, time.Duration(seconds*1e9), most)
 			continue
 		}
 		withLeader, led := 0, 0
@@ -82,30 +100,30 @@ func Serve[Pending any](library Library[Pending]) {
 	}
 }
 
-// One goroutine serves each group, because one for each command would cost the libraries time.
-func run[Pending any](library Library[Pending], inFlight int, length time.Duration, most int) {
+// Each caller is a goroutine that stays with one group, and waits for its calls in their order.
+func run[Pending any](start func(group, number int) Pending, wait func(Pending) error, callers, inFlight int, length time.Duration, most int) {
 	var all sync.WaitGroup
 	var ended, lastEnd atomic.Int64
-	samples := make([][]time.Duration, Groups)
-	pauses := make([]time.Duration, Groups)
+	samples := make([][]time.Duration, callers)
+	pauses := make([]time.Duration, callers)
 	begin := time.Now()
-	for group := range Groups {
+	for caller := range callers {
 		all.Go(func() {
-			window := inFlight / Groups
+			window := inFlight / callers
 			pending, since := make([]Pending, window), make([]time.Duration, window)
 			given, done := 0, 0
 			for now := time.Since(begin); ; done++ {
-				for ; given-done < window && given < most/Groups && now < length; given++ {
-					pending[given%window], since[given%window] = library.Propose(group), now
+				for ; given-done < window && given < most/callers && now < length; given++ {
+					pending[given%window], since[given%window] = start(caller%Groups, caller+given), now
 				}
 				if done == given {
 					break
 				}
-				Check(library.Wait(pending[done%window]))
+				Check(wait(pending[done%window]))
 				now = time.Since(begin)
-				pauses[group] = max(pauses[group], now-time.Duration(lastEnd.Swap(int64(now))))
+				pauses[caller] = max(pauses[caller], now-time.Duration(lastEnd.Swap(int64(now))))
 				if done%17 == 0 || inFlight <= 64 {
-					samples[group] = append(samples[group], now-since[done%window])
+					samples[caller] = append(samples[caller], now-since[done%window])
 				}
 			}
 			ended.Add(int64(done))
