@@ -489,6 +489,13 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
     CHECK(h.backoff() == 4 * 950ms);
     h.on_heartbeat(1h);
     CHECK(h.backoff() == 16 * 400ms);
+    for (auto const& [groups, times] : {std::pair(2048U, 16), {4096U, 32}, {100'000U, 64}}) {
+        h.set_groups(groups);
+        h.on_heartbeat(1h);
+        CHECK(h.backoff() == times * 400ms);
+    }
+    h.set_groups(1);
+    CHECK(h.backoff() == 16 * 400ms);
 
     for (int i = 0; i != 1000; ++i)
         beat(190ms);

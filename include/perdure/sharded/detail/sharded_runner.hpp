@@ -293,8 +293,13 @@ private:
     void wake() override
     {
         if (started_at_)
-            schedule(
-                (std::max)(stepped_at_ + shortest_step - world_.now(), std::chrono::nanoseconds()));
+            schedule((std::max)(stepped_at_ + step_took_ + paced(shortest_step) - world_.now(),
+                                std::chrono::nanoseconds()));
+    }
+    /// Among thousands of shards a step takes long, and must leave most of the loop to them.
+    std::chrono::nanoseconds paced(std::chrono::nanoseconds pause) const
+    {
+        return std::clamp<std::chrono::nanoseconds>(9 * step_took_, pause, report_interval);
     }
     void schedule(std::chrono::nanoseconds delay)
     {
@@ -335,7 +340,8 @@ private:
             check_health();
         bool const is_busy =
             !map || link_.is_busy() || router_.has_waiting_calls() || has_unsettled_copy(*map);
-        schedule(is_busy ? busy_step : std::chrono::milliseconds(report_interval));
+        step_took_ = world_.now() - stepped_at_;
+        schedule(is_busy ? paced(busy_step) : std::chrono::milliseconds(report_interval));
     }
 
     /// A copy reports no event when it or another member has caught up.
@@ -635,6 +641,7 @@ private:
     bool is_stamp_due_ = false;        ///< The copies have changed since.
     std::uint64_t stored_version_ = 0; ///< Of the map in the directory.
     time_point next_store_{};
+    std::chrono::nanoseconds step_took_{};
     std::optional<time_point> started_at_;
     time_point stepped_at_{};
     alarm<World> alarm_;

@@ -104,13 +104,13 @@ public:
         if (auto const p = peers_.find(id); p != peers_.end())
             p->second = {.timeout = p->second.timeout};
     }
-    /// For a need that round trips do not show.
-    void raise_to(member_id id, duration timeout, duration configured)
+    /// For a need that round trips do not show. @param limit  in configured timeouts
+    void raise_to(member_id id, duration timeout, duration configured, int limit = queueing_max)
     {
         if (timeout <= configured)
             return;
         auto& p = peers_[id];
-        p.timeout = (std::max)(p.timeout, (std::min)(timeout, queueing_max * configured));
+        p.timeout = (std::max)(p.timeout, (std::min)(timeout, limit * configured));
     }
 
     /// Call it once in each heartbeat interval.

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -41,15 +42,20 @@ public:
 
     /// A group with this election timeout relies on the heartbeats.
     void serve(duration election_timeout) { shortest_ = (std::min)(shortest_, election_timeout); }
+    /// Thousands of groups that are awake together can send more heartbeats than their process
+    /// receives. None would find a leader and fall asleep, so their backoff() may grow further.
+    void set_groups(std::size_t count) noexcept
+    {
+        limit_ = static_cast<int>(std::clamp<std::size_t>(
+            count / 128, adaptive_timeout::queueing_max, adaptive_timeout::growth_max));
+    }
     bool serves_groups() const noexcept { return shortest_ != (duration::max)(); }
     duration interval() const noexcept { return shortest_ / 4; }
 
     /// No group uses a shorter election timeout at the moment. 0 if none needs to grow.
     duration backoff() const noexcept
     {
-        return serves_groups()
-                   ? (std::min)(measured_.longest(), adaptive_timeout::queueing_max * shortest_)
-                   : duration(0);
+        return serves_groups() ? (std::min)(measured_.longest(), limit_ * shortest_) : duration(0);
     }
     adaptive_timeout const& measured() const noexcept { return measured_; }
 
@@ -70,7 +76,7 @@ public:
     void on_heartbeat(duration backoff)
     {
         if (serves_groups())
-            measured_.raise_to(this_process, backoff, shortest_);
+            measured_.raise_to(this_process, backoff, shortest_, limit_);
     }
     void on_response(member_id from, time_point sent_at, time_point now)
     {
@@ -94,7 +100,7 @@ public:
         // The loop is a queue too. One pause must not raise the timeout far.
         auto const needed = (std::min)(10 * late, 4 * timeout());
         measured_.tick(shortest_, interval() + late);
-        measured_.raise_to(this_process, needed, shortest_);
+        measured_.raise_to(this_process, needed, shortest_, limit_);
 
         // Two heartbeats are unanswered then, and the groups' elections are not due yet.
         std::vector<member_id> silent;
@@ -115,6 +121,7 @@ private:
     duration timeout() const { return (std::max)(shortest_, backoff()); }
 
     duration shortest_ = (duration::max)();
+    int limit_ = adaptive_timeout::queueing_max; ///< Of backoff(), in the shortest timeouts.
     adaptive_timeout measured_;
     id_map<member_id, peer> peers_;
 };
