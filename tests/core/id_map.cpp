@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/detail/id_map.hpp>
 
 #include <cstdint>
@@ -97,4 +98,27 @@ TEST_CASE("an id_map owns its elements")
         CHECK(alive.use_count() == 2);
     }
     CHECK(alive.use_count() == 1);
+}
+
+TEST_CASE("a flat_id_map agrees with std::map")
+{
+    std::mt19937_64 random(1);
+    perdure::detail::flat_id_map<std::uint64_t, int> ours;
+    std::map<std::uint64_t, int> model;
+    for (int i = 0; i != 2000; ++i) {
+        auto const id = random() % 40;
+        REQUIRE(ours.contains(id) == model.contains(id));
+        if (random() % 3 == 0) {
+            REQUIRE(ours.erase(id) == model.erase(id));
+        } else {
+            REQUIRE((ours[id] += i) == (model[id] += i));
+            REQUIRE(ours.at(id) == model.at(id));
+        }
+    }
+    REQUIRE(ours.size() == model.size());
+    auto expected = model.begin();
+    for (auto const& [id, value] : ours) {
+        CHECK(id == expected->first);
+        CHECK(value == (expected++)->second);
+    }
 }

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
@@ -650,8 +651,8 @@ private:
     id_map<member_id, std::vector<std::uint64_t>> cancels_;
     std::optional<time_point> next_sweep_; ///< When sweep() is due.
     std::shared_ptr<peer_engine> peers_;
-    id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
-    std::set<member_id> greeted_;             ///< They have not answered our last hello.
+    flat_id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
+    std::set<member_id> greeted_;                  ///< They have not answered our last hello.
     std::map<std::uint64_t, request> requests_;
     member_id leader_ = 0;
     bool open_ = false, ended_ = false;

@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_CLIENTS_MEMBER_PROBES_HPP
 #define PERDURE_REPLICATED_DETAIL_CLIENTS_MEMBER_PROBES_HPP
 
-#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/detail/clients/client_message.hpp>
 #include <perdure/replicated/detail/consensus/burst.hpp>
@@ -163,7 +163,7 @@ private:
     duration silence_max_;
     bool hedges_;
     int patience_ = 1;
-    id_map<member_id, member> members_;
+    flat_id_map<member_id, member> members_;
 };
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/consensus/entry.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <bit>
 #include <cstddef>
 #include <cstring>
@@ -80,6 +81,11 @@ public:
             blocks_->keep_spare(demand_ < block_bytes_min ? 0 : 2 * demand_);
     }
 
+    /// The bytes that shrink(true) would free. It takes no lock.
+    std::size_t spare() const noexcept
+    {
+        return (blocks_ ? blocks_->spare() : 0) + (current_.use_count() == 1 ? current_bytes_ : 0);
+    }
     /// The bytes of all blocks, in use or spare.
     std::size_t memory() const { return blocks_ ? blocks_->total() : 0; }
 
@@ -104,10 +110,11 @@ private:
             std::lock_guard const lock(mutex_);
             free_down_to(bytes);
         }
+        std::size_t spare() const noexcept { return spare_bytes_.load(std::memory_order_relaxed); }
         std::size_t total() const
         {
             std::lock_guard const lock(mutex_);
-            return used_bytes_ + spare_bytes_;
+            return used_bytes_ + spare();
         }
 
     private:
@@ -124,8 +131,8 @@ private:
                 spare_.back().size <= size + size / 8) {
                 b = pop();
             } else {
-                free_down_to(spare_bytes_ - (std::min)(spare_bytes_, size)); // No new peak.
-                if (spare_.capacity() <= used_ + spare_.size()) // give_back() must not allocate.
+                free_down_to(spare() - (std::min)(spare(), size)); // No new peak.
+                if (spare_.capacity() <= used_ + spare_.size())    // give_back() must not allocate.
                     spare_.reserve(2 * spare_.capacity() + 1);
                 b = {std::make_unique_for_overwrite<std::byte[]>(size), size};
             }
@@ -138,25 +145,26 @@ private:
             std::lock_guard const lock(mutex_);
             --used_;
             used_bytes_ -= b.size;
-            spare_bytes_ += b.size;
+            spare_bytes_.store(spare() + b.size, std::memory_order_relaxed);
             spare_.push_back(std::move(b));
         }
         void free_down_to(std::size_t bytes)
         {
-            while (spare_bytes_ > bytes)
+            while (spare() > bytes)
                 pop();
         }
         block pop()
         {
             auto b = std::move(spare_.back());
             spare_.pop_back();
-            spare_bytes_ -= b.size;
+            spare_bytes_.store(spare() - b.size, std::memory_order_relaxed);
             return b;
         }
 
         mutable std::mutex mutex_;
         std::vector<block> spare_;
-        std::size_t used_ = 0, used_bytes_ = 0, spare_bytes_ = 0;
+        std::size_t used_ = 0, used_bytes_ = 0;
+        std::atomic<std::size_t> spare_bytes_ = 0; ///< It changes only under the lock.
     };
 
     /// Returns false if a copy of this size should get its own block.
@@ -169,6 +177,7 @@ private:
         if (total < block_bytes_min || needed > size / 8)
             return false;
         current_ = blocks::take(blocks_, size);
+        current_bytes_ = size;
         room_ = {current_.get(), size};
         return true;
     }
@@ -186,12 +195,14 @@ private:
     {
         std::swap(blocks_, other.blocks_);
         std::swap(current_, other.current_);
+        std::swap(current_bytes_, other.current_bytes_);
         std::swap(room_, other.room_);
         std::swap(demand_, other.demand_);
     }
 
     std::shared_ptr<blocks> blocks_;
     std::shared_ptr<std::byte> current_;
+    std::size_t current_bytes_ = 0;
     std::span<std::byte> room_; ///< The unused rest of `current_`.
     std::size_t demand_ = 0;    ///< The bytes copied. Each shrink() forgets a 64th.
 };

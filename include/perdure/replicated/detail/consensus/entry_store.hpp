@@ -139,6 +139,7 @@ public:
 
     /// See byte_arena::shrink.
     void shrink(bool is_idle) { arena_.shrink(is_idle); }
+    std::size_t spare_memory() const noexcept { return arena_.spare(); }
 
 private:
     // It repeats the entry's size, so that a batch or a removal need not touch the cold entry.

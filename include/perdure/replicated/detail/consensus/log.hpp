@@ -250,6 +250,8 @@ public:
     /// Call it at regular intervals. The log keeps the memory of dropped entries for new ones, and
     /// these calls free it once few new ones come, or at once if `is_idle`.
     void shrink(bool is_idle = false) { entries_.shrink(is_idle); }
+    /// The bytes that shrink(true) would free.
+    std::size_t spare_memory() const noexcept { return entries_.spare_memory(); }
 
     // -- the disk
 

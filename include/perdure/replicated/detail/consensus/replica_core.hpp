@@ -328,7 +328,9 @@ public:
 
     void reclaim_log() { s_.retention.reclaim(s_.log); }
     log_index overdue_until() const { return s_.retention.overdue_until(); }
-    /// Frees the memory that waits for new entries. Ticks do that gradually.
+    /// The memory that waits for new entries.
+    std::size_t spare_memory() const { return s_.log.spare_memory() + command_memory_.spare(); }
+    /// Frees that memory. Ticks do so gradually.
     void free_spare_memory()
     {
         s_.log.shrink(true);
@@ -380,7 +382,7 @@ public:
             return std::nullopt;
         return read_request{.round = s_.reads.begin_shared(s_.heartbeats, now),
                             .chosen = s_.log.chosen(),
-                            .commit_ballot = s_.log.proposed(s_.log.chosen())};
+                            .commit_ballot = s_.ballot_of(s_.log.chosen())};
     }
     std::optional<read_response> respond(read_request const& r, time_point now) const
     {
@@ -394,7 +396,7 @@ public:
                              .promised = own.promised,
                              .length = own.length,
                              .chosen = own.chosen,
-                             .commit_ballot = s_.log.proposed(own.chosen),
+                             .commit_ballot = s_.ballot_of(own.chosen),
                              .leads = own.leads,
                              .leased = own.leased};
     }
@@ -426,6 +428,7 @@ public:
                           s_.quorum->sizes());
         return s_.reads.done();
     }
+    std::uint64_t last_confirmed_read() const { return s_.reads.done(); }
     bool has_unconfirmed_reads() const { return !s_.reads.empty(); }
 
     // -- an operator's requests, which only the leader can carry out

@@ -46,6 +46,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -238,6 +239,8 @@ public:
         if (listens_to(r.id))
             replica_.receive(r);
     }
+    /// Whether a read may run without a further response.
+    bool has_confirmed_reads() const { return requests_.has_reads(replica_.last_confirmed_read()); }
     /// As group_effects::confirmed_reads. Precondition: the effects of all steps are done.
     std::uint64_t confirm_reads(time_point now)
     {
@@ -502,7 +505,8 @@ public:
         if (takes_part()) {
             has_stepped_ = true;
             refresh(now);
-            verdict_.step(now, is_installing_, settings_, next_);
+            step_if(verdict_.has_work(),
+                    [&] { verdict_.step(now, is_installing_, settings_, next_); });
             requests_.end_overdue(now, next_, verdict_.refuses());
             if (!changes_.empty())
                 changes_.step(now, next_);
@@ -595,6 +599,9 @@ public:
     }
 
 private:
+    /// So much lets a busy member reuse the memory of its few commands.
+    static constexpr std::size_t spare_memory_max = 4096;
+
     /// The number of the first invariant that does not hold, or 0.
     int check_invariants() const
     {
@@ -609,6 +616,27 @@ private:
         bool const has_callers =
             requests_.next_deadline((time_point::max)()) != (time_point::max)();
         return takes_part() && verdict_.refuses() && has_callers ? 5 : 0;
+    }
+
+    /// Most steps carry one message, so a part runs only if it has input or a deadline. A costly
+    /// assertion runs it anyway, and checks that it had nothing to do.
+    void step_if(bool has_work, auto const& step_part)
+    {
+        if (has_work)
+            step_part();
+        else
+            PERDURE_COSTLY_ASSERT(has_no_effect(step_part));
+    }
+    bool has_no_effect(auto const& step_part)
+    {
+        auto const outputs = [this] {
+            return std::tuple(next_.control.size(), next_.reads.size(), next_.verdict_file,
+                              next_.refetch, verdict_.is_outvoted(), verdict_.refuses(),
+                              older_.is_busy(), results_.next_report());
+        };
+        auto const before = outputs();
+        step_part();
+        return outputs() == before;
     }
 
     /// It exceeds that of the options while responses are late; see adaptive_timeout.
@@ -651,7 +679,7 @@ private:
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
         voters_.update(now, disk_is_full, writer_.stored_length());
-        older_.step(disk_.reads, now, next_);
+        step_if(older_.has_work(disk_.reads), [&] { older_.step(disk_.reads, now, next_); });
         next_.consensus = todo.messages;
         send_ahead_of(todo.messages);
         if (!disk_.records.empty()) {
@@ -668,9 +696,10 @@ private:
             caught_up_to_ = end_of_earlier_entries();
         if (negotiate(settings_, replica_, now))
             next_.deadline = now;
-        results_.step(now, next_);
+        step_if(results_.has_work(now), [&] { results_.step(now, next_); });
         is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
-        if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
+        // A budget does not count spare memory.
+        if (is_quiescent_ || (options_.memory && replica_.spare_memory() > spare_memory_max))
             replica_.free_spare_memory();
         if (is_quiescent_)
             replica_.free_lists();

@@ -602,7 +602,7 @@ private:
         auto const self = this->shared_from_this();
         auto const inside = enter();
         core_.on_written(ec, first, count);
-        run();
+        ec ? run() : run_for_input();
     }
     void postponed() override
     {
@@ -660,15 +660,19 @@ private:
     void messages_end() override
     {
         if (std::exchange(has_input_, false) || this->is_posted())
-            run();
+            run_for_input();
     }
+    /// Among many groups, each batch of a connection or of the disk has little for one of them. So
+    /// the batches that are ready together share a step.
+    void run_for_input() { read_link_ ? run_later() : run(); }
 
     void begin_read_round() override
     {
         core_.begin_shared_round(parts_.now(), [this](member_id to, read_request const& r) {
             read_link_->add_request(to, r);
         });
-        run_shared_reads();
+        if (core_.has_confirmed_reads())
+            run_shared_reads();
     }
     std::optional<read_response> read_requested(member_id from, read_request const& r) override
     {
@@ -679,6 +683,8 @@ private:
     }
     void read_responded(read_response const& r) override
     {
+        if (!core_.consensus().has_unconfirmed_reads()) // An earlier response was enough.
+            return;
         core_.receive(r);
         run_shared_reads();
     }

@@ -61,28 +61,30 @@ public:
         sums_.clear();
         sums_.push_back({at, 0, state});
         reported_ = at;
+        last_ = sums_.back();
+        unreported_ = 0;
     }
 
     /// Records an applied command. `result` is its result's digest, which must be the same on all
     /// machines. `state` is the digest of the state after it, or 0.
     void applied(log_index at, std::uint64_t result, std::uint64_t state = 0)
     {
-        sums_.push_back({at, sums_.back().results + mixed(mixed(at) ^ result), state});
+        last_ = {at, last_.results + mixed(mixed(at) ^ result), state};
+        sums_.push_back(last_);
+        ++unreported_;
         if (sums_.size() > history_)
             sums_.pop_front();
     }
 
     /// Whether there are commands that were not reported to the others yet.
-    bool has_news() const { return sums_.back().at > reported_; }
+    bool has_news() const { return last_.at > reported_; }
     /// Whether so many commands are unreported that some may soon be forgotten.
-    bool has_much() const
-    {
-        return sums_.size() > history_ / 2 && sums_[sums_.size() - 1 - history_ / 4].at > reported_;
-    }
+    bool has_much() const { return unreported_ > history_ / 4 && sums_.size() > history_ / 2; }
     /// The digest of the commands since the last call, to send to all other members.
     result_digest news()
     {
         auto const after = (std::max)(std::exchange(reported_, sums_.back().at), sums_.front().at);
+        unreported_ = 0;
         return *digest(after, reported_);
     }
 
@@ -180,6 +182,9 @@ private:
     std::deque<sum> sums_{{0, 0, 0}};
     std::size_t history_ = history_max; ///< The most sums that it keeps.
     log_index reported_ = 0;
+    // Each step asks for these two, and the sums have left the cache by then.
+    sum last_{0, 0, 0};
+    std::size_t unreported_ = 0; ///< The commands after `reported_`.
     /// The ranges in which members differ.
     detail::id_map<member_id, std::pair<log_index, log_index>> searches_;
     std::map<member_id, log_index> differing_;

@@ -78,8 +78,7 @@ inline bool contradicts_committed_entry(replica_state const& s, log_index chosen
 {
     if (!theirs || chosen > s.log.chosen())
         return false;
-    auto const own =
-        chosen < s.log.base() ? s.retention.ballots().of(chosen) : s.log.proposed(chosen);
+    auto const own = chosen < s.log.base() ? s.retention.ballots().of(chosen) : s.ballot_of(chosen);
     return own && own != theirs;
 }
 

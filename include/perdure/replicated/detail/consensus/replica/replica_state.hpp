@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_STATE_HPP
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_STATE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/catch_up.hpp>
@@ -101,6 +102,15 @@ struct replica_state {
     {
         return exclusion.index > applied.members.index &&
                (!me().has_group() || exclusion.group == applied.members.group);
+    }
+
+    /// As replicated_log::proposed. Most messages name the applied entry, which has left the cache.
+    ballot ballot_of(log_index i) const
+    {
+        if (i != applied.index || i <= log.base() || !log.whole())
+            return log.proposed(i);
+        PERDURE_COSTLY_ASSERT(applied.proposed == log.proposed(i));
+        return applied.proposed;
     }
 
     // -- checks of a message's sender

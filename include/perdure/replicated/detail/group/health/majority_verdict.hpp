@@ -99,12 +99,14 @@ public:
             enter(stage::outvoted);
     }
 
+    /// Whether any member is outvoted or has been, so that step() may have something to do.
+    bool has_work() const noexcept { return has_history() || results_.has_outvoted(); }
     /// Call it before the replica's step.
     void step(time_point now, bool is_installing, settings_negotiation const& settings,
               group_effects& out)
     {
         judge(now, is_installing);
-        if (!is_outvoted() && fetched_at_ == 0 && others_.empty() && !is_stored_)
+        if (!has_history())
             return;
         forget_cured();
         source_ = stage_ == stage::fetching ? choose_source(now) : nullptr;
@@ -158,6 +160,10 @@ private:
         time_point heard{};
     };
 
+    bool has_history() const noexcept
+    {
+        return is_outvoted() || fetched_at_ != 0 || !others_.empty() || is_stored_;
+    }
     member_id self() const noexcept { return replica_.options().self; }
 
     void enter(stage next) noexcept

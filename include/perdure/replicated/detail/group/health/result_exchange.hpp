@@ -36,6 +36,11 @@ public:
     {
     }
 
+    /// Whether a poll is in progress, or new results are due.
+    bool has_work(time_point now) const
+    {
+        return result_poll_.is_open() || hash_poll_.is_open() || now >= next_news();
+    }
     /// Sends new results if they are due.
     void step(time_point now, group_effects& out)
     {
@@ -137,6 +142,7 @@ public:
         hashes_.forget(who);
     }
 
+    bool has_outvoted() const noexcept { return outvoted_ != 0; }
     /// A command up to which a majority has agreed against this member, since the last call; or 0.
     log_index take_outvoted() noexcept { return std::exchange(outvoted_, 0); }
     /// Whether a majority of the voters differ from this member, and perhaps from each other.

@@ -54,6 +54,7 @@ public:
     }
 
     range const& subject() const noexcept { return range_; }
+    bool is_open() const noexcept { return rounds_left_ != 0; }
     time_point deadline() const noexcept
     {
         return rounds_left_ == 0 ? (time_point::max)() : next_round_;

@@ -144,6 +144,12 @@ public:
         replica_.set_readable({(std::max)(oldest, unreadable_), last});
     }
 
+    /// Whether step() has a reader or a pause to look after.
+    bool has_work(std::vector<entry_read> const& wanted) const
+    {
+        return !wanted.empty() || !members_.empty() || !backups_.empty() || !fetches_.empty() ||
+               has_met_shortage_ || retry_at_;
+    }
     /// Call it after each step of the replica, with its disk_requests::reads.
     void step(std::vector<entry_read> const& wanted, time_point now, group_effects& out)
     {

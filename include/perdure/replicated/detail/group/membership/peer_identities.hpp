@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_MEMBERSHIP_PEER_IDENTITIES_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_MEMBERSHIP_PEER_IDENTITIES_HPP
 
-#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/replicated/ballot.hpp>
 
 #include <cstdint>
@@ -50,7 +50,7 @@ private:
         std::uint64_t group = 0, disk = 0;
         bool is_refused = false;
     };
-    id_map<member_id, identity> all_;
+    flat_id_map<member_id, identity> all_;
 };
 
 } // namespace perdure::detail

@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_NETWORK_QUIESCENCE_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_NETWORK_QUIESCENCE_HPP
 
-#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
@@ -182,9 +182,9 @@ private:
     replica_core& replica_;
     std::chrono::nanoseconds configured_;
     std::shared_ptr<process_heartbeats const> heartbeats_;
-    id_map<member_id, idle_point> connected_; ///< The connected peers, and their points.
-    idle_point last_{};                       ///< The log at the last step.
-    time_point moved_at_{};                   ///< When that last changed.
+    flat_id_map<member_id, idle_point> connected_; ///< The connected peers, and their points.
+    idle_point last_{};                            ///< The log at the last step.
+    time_point moved_at_{};                        ///< When that last changed.
     idle_point published_{};
     time_point confirmed_at_ = (time_point::min)();
 };

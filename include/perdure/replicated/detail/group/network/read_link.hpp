@@ -52,11 +52,18 @@ namespace read_batch {
 /// The responses to so many bytes of requests fit into a message that every member can receive.
 inline constexpr std::size_t request_bytes_max = std::size_t{32} << 10;
 
-inline void append(std::vector<std::byte>& batch, std::uint32_t group, auto const& item)
+[[gnu::flatten]] inline void append(std::vector<std::byte>& batch, std::uint32_t group,
+                                    auto const& item)
 {
     byte_writer out(batch);
     out.u32(group);
     put_fields(out, item);
+}
+
+template <class Item>
+[[gnu::flatten]] Item read_item(byte_reader& in)
+{
+    return get_fields<Item>(in);
 }
 
 /// Calls `f(group, item)` for each item before the first malformed one.
@@ -65,7 +72,7 @@ void for_each(std::span<std::byte const> batch, auto f)
 {
     for (byte_reader in(batch); in.remaining() != 0;) {
         auto const group = in.u32();
-        auto const item = get_fields<Item>(in);
+        auto const item = read_item<Item>(in);
         if (!in.ok())
             return;
         f(group, item);

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
@@ -44,11 +45,14 @@ namespace perdure::detail {
 
 /// A group on a shared_link.
 struct linked_group {
+    /// A peer's address and alternative address; see peer_engine::put_peer.
+    using addresses = std::pair<std::string, std::string>;
+
     std::string name;
     peer_listener* listener = nullptr; ///< Null after the group has stopped.
     std::function<void(peer_link_event const&)> on_event{};
-    /// Each peer's address and alternative address; see peer_engine::put_peer.
-    id_map<member_id, std::pair<std::string, std::string>> peers{};
+    id_map<member_id, addresses> peers{};
+    id_map<member_id, addresses> counted_peers{}; ///< Its part of the link's counts of addresses.
     /// Its stream number, which others put into messages for it; 0 while it does not listen.
     std::uint32_t number = 0;
     std::uint64_t identity = 0; ///< See peer_engine::set_identity.
@@ -59,7 +63,7 @@ struct linked_group {
         std::uint32_t local, remote;
         idle_point reported{}; ///< The value of `idle` that the peer has.
     };
-    id_map<member_id, numbers> connected{}; ///< As reported to the listener.
+    flat_id_map<member_id, numbers> connected{}; ///< As reported to the listener.
 
     read_listener* reader = nullptr; ///< Null for a client, and after the group has stopped.
     /// Whether it is in these lists of its link.
@@ -167,20 +171,28 @@ public:
     }
 
     /// A process is dialled while any group names it. The addresses of `newest` are tried first.
-    void update_address(member_id id, linked_group const& newest)
+    void update_address(member_id id, linked_group& newest)
     {
         std::vector<std::string> addresses;
-        auto const add = [&](linked_group const& g) {
-            if (auto const p = g.peers.find(id); p != g.peers.end())
-                for (auto const& address : {p->second.first, p->second.second})
-                    if (!address.empty() &&
-                        std::ranges::find(addresses, address) == addresses.end())
-                        addresses.push_back(address);
+        auto const add = [&](linked_group::addresses const& named) {
+            for (auto const& address : {named.first, named.second})
+                if (!address.empty() && std::ranges::find(addresses, address) == addresses.end())
+                    addresses.push_back(address);
         };
-        if (has(newest))
-            add(newest);
-        for (auto const& [name, g] : groups_)
-            add(*g);
+        auto& counts = address_counts_[id];
+        if (auto const old = newest.counted_peers.find(id); old != newest.counted_peers.end()) {
+            if (--counts.at(old->second) == 0)
+                counts.erase(old->second);
+            newest.counted_peers.erase(old);
+        }
+        if (auto const p = newest.peers.find(id); p != newest.peers.end() && has(newest)) {
+            ++counts[newest.counted_peers[id] = p->second];
+            add(p->second);
+        }
+        for (auto const& [named, count] : counts)
+            add(named);
+        if (counts.empty())
+            address_counts_.erase(id);
         addresses.resize(2);
         engine_->put_peer({id, addresses[0]}, addresses[1]);
         if (auto const p = peers_.find(id); p != peers_.end() && !p->second.has_members)
@@ -305,11 +317,13 @@ private:
 
     /// Defers sync(), so that no group is notified inside its own call, and groups that open
     /// together send one list. It uses a timer, which may outlive its loop.
+    ///
+    /// A sync visits all groups, on both sides. So among many groups it waits for further changes.
     void schedule_sync()
     {
         if (std::exchange(is_sync_scheduled_, true))
             return;
-        sync_timer_.expires_after({});
+        sync_timer_.expires_after(groups_.size() / 128 * std::chrono::milliseconds(4));
         sync_timer_.wait([weak = this->weak_from_this()](error_code) {
             if (auto const self = weak.lock())
                 self->sync();
@@ -323,7 +337,7 @@ private:
         for (auto const& [id, p] : peers_) // Only the engine's callbacks change peers_.
             sync_peer(id);
         for (auto const& g : std::exchange(left_, {})) {
-            for (auto const& [id, addresses] : g->peers)
+            for (auto const counted = g->counted_peers; auto const& [id, addresses] : counted)
                 if (!is_closed())
                     update_address(id, *g);
             if (g->listener) // It has closed, and not stopped.
@@ -423,6 +437,7 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const now = world_.now_with_suspend();
+        heartbeats_->set_groups(groups_.size());
         auto const silent = heartbeats_->tick(now, late);
         auto const message = encode_fields(
             heartbeat_number, group_message::process_heartbeat{now.time_since_epoch().count(),
@@ -671,8 +686,10 @@ private:
     bool is_sync_scheduled_ = false;
     alarm<World> heartbeat_alarm_;
     std::shared_ptr<process_heartbeats> heartbeats_ = new_shared<process_heartbeats>();
-    std::map<std::string, group_ptr> groups_;    ///< The open groups.
-    id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
+    std::map<std::string, group_ptr> groups_;         ///< The open groups.
+    flat_id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
+    /// For each peer: how many groups name it with which addresses.
+    id_map<member_id, std::map<linked_group::addresses, std::size_t>> address_counts_;
     std::uint32_t last_number_ = 0;
     std::vector<group_ptr> receivers_;      ///< The groups that received messages in this batch.
     std::vector<group_ptr> left_;           ///< The groups that left since the last sync().

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_SAVE_PLANNER_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_SHARED_LOG_SAVE_PLANNER_HPP
 
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/volume.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
@@ -97,7 +98,7 @@ private:
         bool is_asked = false;
     };
 
-    id_map<stream_id, member> members_;
+    flat_id_map<stream_id, member> members_;
     std::uint64_t states_ = 0;
     std::uint64_t unasked_ = 0; ///< Held by the members that are not about to save.
 };

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/detail/flat_id_map.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
@@ -864,7 +865,7 @@ private:
     alarm<World> delay_{world_};
 
     std::map<std::string, log_user*> users_; ///< By directory.
-    id_map<stream_id, log_user*> owners_;
+    flat_id_map<stream_id, log_user*> owners_;
     fifo<log_user*> waiting_; ///< The users with a request.
     bool is_posted_ = false;  ///< A step is.
 
