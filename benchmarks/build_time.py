@@ -37,7 +37,7 @@ foreach(meters IN ITEMS meters meters_precompiled)
   add_executable(${{meters}} sharded_meters.cpp)
   target_link_libraries(${{meters}} PRIVATE perdure::compiled_sharded perdure::compiled_secret)
 endforeach()
-target_precompile_headers(meters_precompiled PRIVATE <perdure/sharded.hpp> ${{common_headers}})
+target_precompile_headers(meters_precompiled PRIVATE <perdure/secret.hpp> <perdure/sharded.hpp> <perdure/sharded/metrics.hpp> ${{common_headers}})
 """
 
 

@@ -27,7 +27,7 @@ install)
         mkdir -p "$(dirname "$client")"
         cd "$(dirname "$client")"
         [[ -e go.mod ]] || go mod init example.invalid/etcd-client
-        go get go.etcd.io/etcd/v3/tools/benchmark@v3.5.21
+        go get go.etcd.io/etcd/v3/tools/benchmark@v3.7.5
         go build -o "$client" go.etcd.io/etcd/v3/tools/benchmark
     fi ;;
 start)

@@ -3,7 +3,7 @@
 # Sourced by what runs an S3 server of its own, versitygw, in the current directory. Keys: test, testtest. Bucket: snapshots.
 # It is built once, beside the checkouts: scripts/versitygw_install.sh.
 
-versitygw=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/versitygw-1.8.0/versitygw
+versitygw=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/versitygw-1.12.0/versitygw
 
 # versitygw_start PORT [OPTION...]: on this machine only; returns when it takes requests.
 versitygw_start() {

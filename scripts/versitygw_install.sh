@@ -7,4 +7,4 @@ source "$(dirname "$0")/versitygw.sh"
 [[ -x $versitygw ]] && exit
 source "$(dirname "$0")/toolchains.sh"
 need_go
-GOBIN=$(dirname "$versitygw") go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
+GOBIN=$(dirname "$versitygw") go install github.com/versity/versitygw/cmd/versitygw@v1.12.0

@@ -5,6 +5,7 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/seeds.hpp"
+#include <perdure/durable/detail/commands/client_sessions.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>

@@ -116,31 +116,10 @@ public:
      *  @throws std::invalid_argument, without effect, as counter() does, if a label is called `le`, or if the bounds or the number of counts
      *          are wrong.
      */
-    void histogram(std::string_view name, std::string_view help, std::vector<double> const& bounds,
-                   std::vector<std::uint64_t> const& counts, metric_value const& sum,
-                   labels const& l = {})
-    {
-        std::string const n(name);
-        bool rise = counts.size() == bounds.size() + 1;
-        for (std::size_t i = 0; i != bounds.size(); ++i)
-            rise = rise && std::isfinite(bounds[i]) && (i == 0 || bounds[i - 1] < bounds[i]);
-        if (!rise)
-            throw std::invalid_argument(
-                "the histogram " + n +
-                " needs finite bounds that rise, and one count more than bounds");
-        std::string lines;
-        std::uint64_t total = 0;
-        auto with_bound = l;
-        with_bound.push_back({"le"});
-        for (std::size_t i = 0; i != counts.size(); ++i) {
-            with_bound.back().value = i == bounds.size() ? "+Inf" : metric_value(bounds[i]).text();
-            total += counts[i];
-            lines += series_of(n + "_bucket", with_bound).text + ' ' + std::to_string(total) + '\n';
-        }
-        lines += series_of(n + "_sum", l).text + ' ' + sum.text() + '\n';
-        lines += series_of(n + "_count", l).text + ' ' + std::to_string(total) + '\n';
-        claim(name, "histogram", help, series_of(name, l)).text += lines;
-    }
+    PERDURE_DECL void histogram(std::string_view name, std::string_view help,
+                                std::vector<double> const& bounds,
+                                std::vector<std::uint64_t> const& counts, metric_value const& sum,
+                                labels const& l = {});
 
     /** Adds the metrics of one of perdure's objects. Call it from that object's executor.
      *
@@ -183,35 +162,10 @@ private:
         std::string identity;
     };
 
-    void sample(std::string_view name, std::string_view type, std::string_view help,
-                metric_value const& value, labels const& all)
-    {
-        auto const series = series_of(name, all);
-        claim(name, type, help, series).text += series.text + ' ' + value.text() + '\n';
-    }
+    PERDURE_DECL void sample(std::string_view name, std::string_view type, std::string_view help,
+                             metric_value const& value, labels const& all);
 
-    static labelled_name series_of(std::string_view name, labels const& all)
-    {
-        auto series = checked(name);
-        char separator = '{';
-        std::map<std::string_view, std::string> sorted;
-        for (auto const& l : all) {
-            if (l.value.empty())
-                continue;
-            auto const label = checked(l.name) + "=\"" + escaped(l.value, true) + '"';
-            if (l.name == "__name__" || !sorted.emplace(l.name, label).second)
-                throw std::invalid_argument("the metric " + std::string(name) +
-                                            " already has the label " + std::string(l.name));
-            series += std::exchange(separator, ',') + label;
-        }
-        if (separator == ',')
-            series += '}';
-
-        std::string identity(name); // Prometheus ignores the order of labels.
-        for (auto const& label : sorted)
-            identity += ',' + label.second;
-        return {std::move(series), std::move(identity)};
-    }
+    PERDURE_DECL static labelled_name series_of(std::string_view name, labels const& all);
 
     /// Whether `name` is that of a histogram's sample.
     static bool is_part_of(std::string_view histogram, std::string_view name)
@@ -221,31 +175,8 @@ private:
     }
 
     /// Returns the family of a new series.
-    family& claim(std::string_view name, std::string_view type, std::string_view help,
-                  labelled_name const& series)
-    {
-        for (auto const& other : families_)
-            if ((other.type == "histogram" && is_part_of(other.name, name)) ||
-                (type == "histogram" && is_part_of(name, other.name)))
-                throw std::invalid_argument("the metrics " + other.name + " and " +
-                                            std::string(name) +
-                                            " have samples of one name; rename one of them");
-        auto f = std::ranges::find(families_, name, &family::name);
-        if (f != families_.end() && f->type != type)
-            throw std::invalid_argument("the metric " + f->name + " is both a " +
-                                        std::string(f->type) + " and a " + std::string(type));
-        if (!series_.insert(series.identity).second)
-            throw std::invalid_argument(
-                "two samples are called " + series.text +
-                "; give each object its own name with perdure::with_name(\"name\", object)");
-        if (f == families_.end()) {
-            std::string const n(name);
-            f = families_.insert(f, {n, type,
-                                     "# HELP " + n + ' ' + escaped(help, false) + "\n# TYPE " + n +
-                                         ' ' + std::string(type) + '\n'});
-        }
-        return *f;
-    }
+    PERDURE_DECL family& claim(std::string_view name, std::string_view type, std::string_view help,
+                               labelled_name const& series);
 
     static std::string checked(std::string_view name)
     {
@@ -259,21 +190,113 @@ private:
         return std::string(name);
     }
 
-    static std::string escaped(std::string_view text, bool in_quotes)
-    {
-        std::string result;
-        for (char const c : detail::valid_text(text)) {
-            if (c == '\\' || c == '\n' || (c == '"' && in_quotes))
-                result += '\\';
-            result += c == '\n' ? 'n' : c;
-        }
-        return result;
-    }
+    PERDURE_DECL static std::string escaped(std::string_view text, bool in_quotes);
 
     std::vector<family> families_;
     std::set<std::string> series_;
     std::set<void const*> seen_;
 };
+
+#if PERDURE_BODIES
+
+PERDURE_DECL void metric_set::histogram(std::string_view name, std::string_view help,
+                                        std::vector<double> const& bounds,
+                                        std::vector<std::uint64_t> const& counts,
+                                        metric_value const& sum, labels const& l)
+{
+    std::string const n(name);
+    bool rise = counts.size() == bounds.size() + 1;
+    for (std::size_t i = 0; i != bounds.size(); ++i)
+        rise = rise && std::isfinite(bounds[i]) && (i == 0 || bounds[i - 1] < bounds[i]);
+    if (!rise)
+        throw std::invalid_argument(
+            "the histogram " + n +
+            " needs finite bounds that rise, and one count more than bounds");
+    std::string lines;
+    std::uint64_t total = 0;
+    auto with_bound = l;
+    with_bound.push_back({"le"});
+    for (std::size_t i = 0; i != counts.size(); ++i) {
+        with_bound.back().value = i == bounds.size() ? "+Inf" : metric_value(bounds[i]).text();
+        total += counts[i];
+        lines += series_of(n + "_bucket", with_bound).text + ' ' + std::to_string(total) + '\n';
+    }
+    lines += series_of(n + "_sum", l).text + ' ' + sum.text() + '\n';
+    lines += series_of(n + "_count", l).text + ' ' + std::to_string(total) + '\n';
+    claim(name, "histogram", help, series_of(name, l)).text += lines;
+}
+
+PERDURE_DECL void metric_set::sample(std::string_view name, std::string_view type,
+                                     std::string_view help, metric_value const& value,
+                                     labels const& all)
+{
+    auto const series = series_of(name, all);
+    claim(name, type, help, series).text += series.text + ' ' + value.text() + '\n';
+}
+
+PERDURE_DECL metric_set::labelled_name metric_set::series_of(std::string_view name,
+                                                             labels const& all)
+{
+    auto series = checked(name);
+    char separator = '{';
+    std::map<std::string_view, std::string> sorted;
+    for (auto const& l : all) {
+        if (l.value.empty())
+            continue;
+        auto const label = checked(l.name) + "=\"" + escaped(l.value, true) + '"';
+        if (l.name == "__name__" || !sorted.emplace(l.name, label).second)
+            throw std::invalid_argument("the metric " + std::string(name) +
+                                        " already has the label " + std::string(l.name));
+        series += std::exchange(separator, ',') + label;
+    }
+    if (separator == ',')
+        series += '}';
+
+    std::string identity(name); // Prometheus ignores the order of labels.
+    for (auto const& label : sorted)
+        identity += ',' + label.second;
+    return {std::move(series), std::move(identity)};
+}
+
+PERDURE_DECL metric_set::family& metric_set::claim(std::string_view name, std::string_view type,
+                                                   std::string_view help,
+                                                   labelled_name const& series)
+{
+    for (auto const& other : families_)
+        if ((other.type == "histogram" && is_part_of(other.name, name)) ||
+            (type == "histogram" && is_part_of(name, other.name)))
+            throw std::invalid_argument("the metrics " + other.name + " and " +
+                                        std::string(name) +
+                                        " have samples of one name; rename one of them");
+    auto f = std::ranges::find(families_, name, &family::name);
+    if (f != families_.end() && f->type != type)
+        throw std::invalid_argument("the metric " + f->name + " is both a " +
+                                    std::string(f->type) + " and a " + std::string(type));
+    if (!series_.insert(series.identity).second)
+        throw std::invalid_argument(
+            "two samples are called " + series.text +
+            "; give each object its own name with perdure::with_name(\"name\", object)");
+    if (f == families_.end()) {
+        std::string const n(name);
+        f = families_.insert(f, {n, type,
+                                 "# HELP " + n + ' ' + escaped(help, false) + "\n# TYPE " + n +
+                                     ' ' + std::string(type) + '\n'});
+    }
+    return *f;
+}
+
+PERDURE_DECL std::string metric_set::escaped(std::string_view text, bool in_quotes)
+{
+    std::string result;
+    for (char const c : detail::valid_text(text)) {
+        if (c == '\\' || c == '\n' || (c == '"' && in_quotes))
+            result += '\\';
+        result += c == '\n' ? 'n' : c;
+    }
+    return result;
+}
+
+#endif
 
 namespace detail {
 
