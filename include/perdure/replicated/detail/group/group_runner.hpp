@@ -121,7 +121,7 @@ public:
                             .record_of(core_.snapshots().newest())
                             .value_or(parts_.log->next_position());
         first_needed_ = keeps_older() ? parts_.log->first_position() : first_recent_;
-        peers_.set_identity(parts_.options.joins);
+        peers_.set_identity(parts_.stand_in != 0 ? parts_.stand_in : parts_.options.joins);
         error_code ec;
         peers_.open(ec);
         if (ec)
@@ -423,7 +423,7 @@ private:
 
     void follow_members()
     {
-        peers_.set_identity(core_.identity() != 0 ? core_.identity() : parts_.options.joins);
+        parts_.announce_identity();
         connect_members(peers_, core_.consensus().members(), parts_.options);
         clients_->members_changed();
     }
@@ -602,7 +602,7 @@ private:
         auto const self = this->shared_from_this();
         auto const inside = enter();
         core_.on_written(ec, first, count);
-        run();
+        ec ? run() : run_for_input();
     }
     void postponed() override
     {
@@ -660,15 +660,19 @@ private:
     void messages_end() override
     {
         if (std::exchange(has_input_, false) || this->is_posted())
-            run();
+            run_for_input();
     }
+    /// Among many groups, each batch of a connection or of the disk has little for one of them. So
+    /// the batches that are ready together share a step.
+    void run_for_input() { read_link_ ? run_later() : run(); }
 
     void begin_read_round() override
     {
         core_.begin_shared_round(parts_.now(), [this](member_id to, read_request const& r) {
             read_link_->add_request(to, r);
         });
-        run_shared_reads();
+        if (core_.has_confirmed_reads())
+            run_shared_reads();
     }
     std::optional<read_response> read_requested(member_id from, read_request const& r) override
     {
@@ -679,6 +683,8 @@ private:
     }
     void read_responded(read_response const& r) override
     {
+        if (!core_.consensus().has_unconfirmed_reads()) // An earlier response was enough.
+            return;
         core_.receive(r);
         run_shared_reads();
     }
