@@ -293,7 +293,7 @@ TEST_CASE("sharded threads: a shard that is never idle is still saved")
 
 TEST_CASE("sharded threads: the commands that wait for a thread are limited")
 {
-    acting_nodes nodes(1, 3, 2);
+    acting_nodes nodes(1, 4, 2);
     nodes.options.storage.snapshot_every_bytes = 0;
     nodes.options.memory = std::make_shared<perdure::memory_budget>(std::size_t{256} << 20);
     nodes.start(1);
@@ -302,13 +302,21 @@ TEST_CASE("sharded threads: the commands that wait for a thread are limited")
     nodes.shard(0).async_execute(act{act::kind::waits}, slow.handler());
     nodes.await([&] { return nodes.held == 1; });
 
-    // Shard 2 shares that thread, so only the loop can apply its commands.
+    // One other shard shares that thread, so only the loop can apply its commands.
+    std::set<std::uint32_t> waiting{1, 2, 3};
+    for (auto const n : std::set(waiting))
+        nodes.shard(n).async_execute(act(), [&waiting, n](error_code, long) { waiting.erase(n); });
+    nodes.await([&] { return waiting.size() <= 1; });
+    nodes.run_for(100ms);
+    REQUIRE(waiting.size() == 1);
+    auto const neighbour = nodes.shard(*waiting.begin());
+
     int sent = 0, answered = 0;
     nodes.await([&] {
         if (answered == 0) {
             std::string const padding(++sent <= 40 ? 500'000 : 0, 'x');
-            nodes.shard(2).async_execute(act{.padding = padding},
-                                         [&](error_code ec, long) { answered += ec ? 0 : 1; });
+            neighbour.async_execute(act{.padding = padding},
+                                    [&](error_code ec, long) { answered += ec ? 0 : 1; });
             nodes.run_for(2ms);
         }
         return answered != 0;
