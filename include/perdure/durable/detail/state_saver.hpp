@@ -402,6 +402,10 @@ public:
     void not_trimmed(error_code const& ec)
     {
         error_ = ec;
+        if (core_.life().is(life_cycle::phase::open) && !core_.is_saving()) {
+            schedule_.not_trimmed(world_.now());
+            tell_member_of_failure(); // An idle member has no next step.
+        }
         runner_.lock()->tell({durable_event_kind::trim_failed,
                               parts_.state.reached() + 1,
                               ec,
