@@ -847,6 +847,31 @@ TEST_CASE("sharded backup: a recovery stops the old cluster, whose journals go w
     CHECK(restored_fleet(b).sum() == 12);
 }
 
+TEST_CASE("sharded backup: shards that lost their majority continue in a higher history")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.f.machines.kill("node2");
+    b.f.machines.kill("node3");
+    b.f.machines.run_for(15s);
+    REQUIRE(!b.f.run<perdure::recovered_shards>(b.f[1].async_recover({2, 3})).first);
+    b.add_to_all();
+    b.f.machines.run_for(15s);
+    CHECK(!b.f.problem(1, problem_kind::backup_failed).empty());
+    CHECK(restored_fleet(b).sum() == 6);
+
+    b.options.history = 2;
+    b.f.machines.restart("node1");
+    b.f.machines.run_for(30s);
+    b.add_to_all();
+    b.f.machines.run_for(3min);
+    CHECK(b.f.problem(1, problem_kind::backup_failed).empty());
+    CHECK(restored_fleet(b).sum() == 18);
+    CHECK(restored_fleet(b, {.history = 1}).sum() == 6);
+}
+
 TEST_CASE("sharded backup: a restore mixes no histories")
 {
     backed_fleet b;
