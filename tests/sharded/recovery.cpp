@@ -151,6 +151,56 @@ TEST_CASE("sharded: a recovery is refused unless it names exactly the silent nod
     CHECK(f.sum(1) == 40);
 }
 
+TEST_CASE("sharded: a recovery gives up no node that any other one reaches")
+{
+    fleet f(16);
+    f.found(5);
+    for (auto const* const name : {"node1", "node2"}) { // Node 3 decides.
+        f.machines.block(name, "node3");
+        f.machines.block("node3", name);
+    }
+    f.machines.run_for(20s);
+    CHECK_THAT(recover(f, 4, {1, 2}).first.what(), Catch::Contains("node 1, which runs"));
+}
+
+TEST_CASE("sharded: calls do not wait for a group that a recovery has replaced")
+{
+    fleet f(4);
+    f.options.patience = 1min;
+    f.found(3);
+    f.start(0);
+    f.machines.run_for(2s); // The nodes store the map.
+    load callers(f, {0, 0, 0, 0});
+    f.machines.run_for(200ms);
+    f.machines.crash("node1");
+    f.machines.crash("node2");
+    f.machines.crash("node3");
+    f.machines.restart("node3");
+    REQUIRE(!recover(f, 3, {1, 2}).first);
+    auto const before = callers.succeeded;
+    f.machines.run_for(2s);
+    CHECK(callers.succeeded > before + 50);
+    callers.stop();
+    auto const in_doubt = std::ranges::count(callers.errors, error_code(errc::timed_out));
+    CHECK(f.sum(0) <= callers.succeeded + in_doubt);
+}
+
+TEST_CASE("sharded: a call waits for a recovery that its node has not seen complete")
+{
+    fleet f;
+    f.found(3);
+    f.fill(1);
+    f.machines.run_for(1s);
+    f.start(4);
+    REQUIRE(!f.add(4));
+    f.machines.run_for(12ms);
+    f.machines.crash("node1");
+    f.machines.crash("node2");
+    f.machines.run_for(5s);
+    REQUIRE(!recover(f, 4, {1, 2}).first);
+    CHECK(f.sum(3) == 40);
+}
+
 TEST_CASE("sharded: of two remaining copies, the better one continues")
 {
     fleet f(4);
@@ -212,6 +262,10 @@ TEST_CASE("sharded: nodes that have lost their disks get the recovered shards")
     for (auto const* const name : {"node1", "node2"}) {
         f.machines.kill(name);
         f.machines.wipe(name);
+    }
+    if (GENERATE(false, true)) { // Other machines take their ids.
+        ++f.options.nodes[0].address.back();
+        ++f.options.nodes[1].address.back();
     }
     f.machines.restart("node1");
     f.machines.restart("node2");
@@ -319,9 +373,62 @@ TEST_CASE("sharded: the only disk of a node never counts as an older one")
     CHECK(alarms == 0);
 }
 
+TEST_CASE("sharded: a drained id leaves no stamp that its next disk would lack")
+{
+    auto const distant = fleet::name(GENERATE(1U, 2U, 3U));
+    fleet f(4);
+    f.found(3);
+    f.start(4);
+    REQUIRE(!f.add(4));
+    f.settle();
+    for (int round = 0; round != 60; ++round) {
+        f.fill(1, 8);
+        f.machines.run_for(5s);
+    }
+    f.machines.kill("node4");
+    f.machines.wipe("node4");
+    REQUIRE(!f.error_of(f[1].async_drain(4)));
+    REQUIRE(!f.add(4));
+    f.machines.block("node4", distant);
+    f.machines.block(distant, "node4");
+    f.machines.restart("node4");
+    f.machines.run_for(3s);
+    f.machines.heal();
+    f.settle();
+    int alarms = 0;
+    f.options.storage.on_health = [&alarms](perdure::health_event const& e) {
+        alarms += e.problem.kind == problem_kind::duplicate_node;
+    };
+    f.machines.restart("node4");
+    f.machines.run_for(20s);
+    CHECK(alarms == 0);
+}
+
+TEST_CASE("sharded: after a power cut, a shard waits for no keeper")
+{
+    fleet f(64);
+    f.found(12);
+    f.machines.run_for(2s);
+    auto const voters = f.voters();
+    auto const shard = std::ranges::find_if(voters, [&f](auto const& ids) {
+        return std::ranges::none_of(
+            ids, [&f](member_id id) { return f.directories(id).contains("map-group"); });
+    });
+    REQUIRE(shard != voters.end());
+    for (member_id id = 1; id <= 12; ++id)
+        f.machines.crash(fleet::name(id));
+    for (auto const id : *shard)
+        f.machines.restart(fleet::name(id));
+    auto const began = f.machines.now();
+    auto const key =
+        perdure::shard_key::of_shard(static_cast<std::uint32_t>(shard - voters.begin()));
+    CHECK(!f.run<long>(f[shard->front()][key].async_execute("t", 1)).first);
+    CHECK(f.machines.now() - began < 4s);
+}
+
 TEST_CASE("sharded: the best copy has the highest ballot, unless it lacks chosen entries")
 {
-    auto const copy = [](member_id id, perdure::detail::log_reach reach) {
+    auto const copy = [](member_id id, perdure::detail::log_reach const& reach) {
         return std::pair(id, perdure::detail::copy_standing{.reach = reach});
     };
     using perdure::detail::best_copy;

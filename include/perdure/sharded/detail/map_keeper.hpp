@@ -105,8 +105,6 @@ public:
         }
         if (node && r.address == node->own_address)
             stamps_[from] = (std::max)(stamps_[from], r.stamp);
-        else if (!node)
-            stamps_.erase(from);
         if (node)
             for (auto const id : r.rivals)
                 if (map->node(id))
@@ -146,6 +144,8 @@ public:
     void step(std::shared_ptr<coordination_service> const& store, shard_map const* first)
     {
         reports_.advance(world_.now());
+        // An id that returns to the map begins with low stamps again.
+        std::erase_if(stamps_, [this](auto const& s) { return !link_.map()->node(s.first); });
         if (store != store_ || (planner_ && !lock_.held()))
             resign();
         store_ = store;
@@ -285,7 +285,6 @@ private:
             return;
         next.version = newest + 1;
         // Stamps alone cause no write. The one that notes a node's silence has its last stamp.
-        std::erase_if(stamps_, [&next](auto const& s) { return !next.node(s.first); });
         for (auto& n : next.nodes)
             n.stamp = n.own_address.empty() ? 0 : stamp_of(n);
         write(std::move(next));

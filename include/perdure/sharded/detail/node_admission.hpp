@@ -53,7 +53,7 @@ public:
         has_heard_planner_ = has_heard_planner_ || is_planner;
     }
 
-    /// @param reaches_node  it is connected to another node
+    /// @param reaches_node  it is connected to a node that it reports to
     /// @param is_refused    another process has its id
     /// @returns the nodes that it must ask.
     node_ids step(shard_map const& map, bool is_current, bool reaches_node, bool is_refused,
@@ -73,7 +73,7 @@ public:
         add_missing(map, map.keepers.wanted, missing);
         if (is_refused)
             waits_since_.reset();
-        else if (!waits_since_ && (reaches_node || votes_alone))
+        else if (!waits_since_ && (reaches_node || !answered_.empty() || votes_alone))
             waits_since_ = now;
         // A planner of 0.8.0 answers no roll call.
         bool const knows_all =

@@ -28,6 +28,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -41,7 +42,7 @@ namespace perdure::detail {
 /// The node behind a node_roll. Its functions must not destroy the roll.
 class roll_host {
 public:
-    /// Without `survey` and `map`. Nothing if it cannot answer yet.
+    /// Without `survey`, `connected` and `map`. Nothing if it cannot answer yet.
     virtual std::optional<roll_answer> answer_roll(member_id caller, bool wants_copies) const = 0;
     virtual void on_roll_answer(member_id from, roll_answer const&) = 0;
 
@@ -139,6 +140,7 @@ private:
         recovery_request request;
         time_point began;
         copies_by_node found{};
+        std::map<member_id, node_ids> connected{}; ///< From each node's last answer.
     };
 
     static constexpr std::chrono::milliseconds repetition_interval{500};
@@ -277,9 +279,11 @@ private:
         auto const& lost = s.request.lost;
         if (recovery_decider(*map, lost) != options_.self)
             return; // An answer has brought a map with other nodes.
-        for (auto const id : lost)
-            if (connected_.contains(id))
-                s.found[id];
+        // A named node may run without answering here: behind a bad link, or with perdure 0.8.0.
+        for (auto const& [from, ids] : s.connected)
+            for (auto const id : ids)
+                if (std::ranges::contains(lost, id))
+                    s.found[id];
         verdict_ = {s.request.number, objection_to_recovery(*map, lost, s.found)};
         if (verdict_.refusal.empty()) {
             std::erase_if(s.found, [&map](auto const& n) { return !map->node(n.first); });
@@ -308,6 +312,10 @@ private:
         if (!a)
             return;
         a->survey = call.survey;
+        if (call.survey != 0)
+            for (auto const& p : link_.peers().status_with_clients())
+                if (p.connected && p.peer < first_guest_id)
+                    insert_node(a->connected, p.peer);
         if (call.version < map->version)
             a->map = link_.encoded_map();
         send(from, roll_message::encode(*a));
@@ -318,8 +326,10 @@ private:
             map && link_.map() && !link_.adopt(std::move(*map), false))
             return;
         host_->on_roll_answer(from, a);
-        if (survey_ && a.survey == survey_->request.number)
-            survey_->found[from] = std::move(a.copies);
+        if (!survey_ || a.survey != survey_->request.number)
+            return;
+        survey_->found[from] = std::move(a.copies);
+        survey_->connected[from] = std::move(a.connected);
     }
 
     void peer_connected(member_id id, std::uint64_t /*boot*/) override

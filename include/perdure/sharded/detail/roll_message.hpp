@@ -46,6 +46,7 @@ struct roll_answer {
     std::uint64_t stamp = 0;  ///< The highest one that the caller's disk is known to have had.
     bool is_planner = false;
     std::vector<copy_standing> copies{};
+    node_ids connected{}; ///< In a survey: the nodes that the sender reaches, of any release.
     std::span<std::byte const> map{}; ///< Empty unless it is newer than the caller's.
 };
 
@@ -82,7 +83,7 @@ void fields(auto& io, is<roll_call> auto& c)
 }
 void fields(auto& io, is<roll_answer> auto& a)
 {
-    io(a.survey, a.stamp, a.is_planner, a.copies, a.map);
+    io(a.survey, a.stamp, a.is_planner, a.copies, a.connected, a.map);
 }
 void fields(auto& io, is<recovery_request> auto& r)
 {

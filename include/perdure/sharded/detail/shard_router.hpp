@@ -48,7 +48,8 @@ namespace perdure::detail {
 
 /* Takes each call to its shard: to this node's own copy if that serves, and else through an
  * ordinary client of the shard's group. The client retries, and follows the group's members, so a
- * stale map costs only time. Calls wait here while there is no map, or their shard is not founded.
+ * stale map costs only time. Calls wait here while there is no map, or their shard is not founded
+ * or is being recovered.
  *
  * All calls count in one waiting_calls, apart from commands at an own copy, which count in the
  * node's memory_budget.
@@ -142,8 +143,12 @@ public:
                 continue;
             if (std::exchange(r.was_used, false) || r.client->has_calls())
                 r.used_at = now;
-            if (now - r.used_at > client_lifetime ||
-                (r.identity != map_->shards[n].identity && !r.client->has_calls()))
+            bool const is_replaced =
+                r.identity != map_->shards[n].identity || map_->pending_recovery(n);
+            if (is_replaced)
+                r.client->end_calls(
+                    explained(errc::unavailable, "a group that a recovery has replaced"));
+            if (is_replaced || now - r.used_at > client_lifetime)
                 std::exchange(r.client, nullptr)->abandon();
             else if (before != map_ && members_of(*before, n) != members_of(*map_, n))
                 set_members(*r.client, n);
@@ -219,7 +224,7 @@ private:
         auto& r = routes_[n];
         if (r.copy)
             return &r;
-        if (r.client && r.identity != map_->shards[n].identity)
+        if (map_->pending_recovery(n))
             return nullptr;
         if (!r.client) {
             replicated_client_options o{.members = members_of(*map_, n),

@@ -565,9 +565,13 @@ private:
             return;
         auto map = *link_.map();
         auto* const own = map.has_additions ? map.node(options_.self) : nullptr;
+        // The map follows no new address until a recovery has founded its group, which needs the file.
+        auto const* const recovery = map.pending_recovery(map_group);
+        bool const founds_on_empty_disk =
+            stamp_ == 0 && recovery && recovery->heir == options_.self;
         bool const is_original =
             own && admission_.is_admitted() && !admission_.is_older() &&
-            (own->own_address.empty() ||
+            (founds_on_empty_disk || own->own_address.empty() ||
              own->own_address == listed_node(options_, options_.self)->address);
         if (own && !is_original && (stamp_ == 0 || era_of(map.version) == era_of(stored_version_)))
             return;
@@ -623,8 +627,9 @@ private:
             all.push_back(make_problem(
                 problem_kind::duplicate_node,
                 "runs on an older copy of its disk, so its copies have no vote",
-                "stop it if the original exists; else it fetches each shard that has a leader, and "
-                "`perdure-ctl recover` continues the others"));
+                "stop it if the original exists; else add it if its address is new. It then "
+                "fetches "
+                "each shard that has a leader, and `perdure-ctl recover` continues the others"));
         coverage_.add_problem(all);
         return all;
     }

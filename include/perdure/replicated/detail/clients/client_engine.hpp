@@ -48,6 +48,8 @@ public:
     /// Counts all later calls as this shard's, instead of against its own bytes_waiting_max.
     virtual void share_limit(std::shared_ptr<waiting_calls>, std::size_t shard) = 0;
     virtual bool has_calls() const noexcept = 0;
+    /// Ends the calls with this error, or with errc::timed_out if they may have taken effect.
+    virtual void end_calls(error_code why) = 0;
     virtual void abandon() = 0;
 };
 

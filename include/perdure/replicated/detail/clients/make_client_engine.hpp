@@ -162,6 +162,11 @@ public:
         add(client_calls::kind::query, std::move(r));
     }
 
+    void end_calls(error_code why) override
+    {
+        calls_.end_all(why, [this](std::uint64_t number, error_code ec) { end(number, ec, {}); });
+    }
+
     void abandon() override
     {
         ended_ = true;
@@ -265,8 +270,7 @@ private:
                 welcomed(by, w);
         }
         if (has_only_other_services() && has_calls())
-            calls_.end_all(with_cause(errc::unavailable),
-                           [this](std::uint64_t number, error_code ec) { end(number, ec, {}); });
+            end_calls(with_cause(errc::unavailable));
         if (next_sweep_ && now >= *next_sweep_)
             sweep(now);
         // The queues may still be full of commands that have timed out.
