@@ -6,6 +6,7 @@
 #include "fleet.hpp"
 
 #include <string>
+#include <vector>
 
 namespace {
 
@@ -26,6 +27,18 @@ bool takes_command(fleet& f, member_id on)
 }
 
 } // namespace
+
+TEST_CASE("sharded: a node that has founded its cluster alone reports a command that throws")
+{
+    std::vector<perdure::durable_event_kind> heard;
+    fleet f(1);
+    f.options.copies = 1;
+    f.options.storage.on_event = [&](perdure::durable_event const& e) { heard.push_back(e.kind); };
+    f.found(1);
+    flood(f, 1, 1);
+    f.machines.run_for(5s);
+    CHECK(heard == std::vector{perdure::durable_event_kind::command_threw});
+}
 
 TEST_CASE("sharded: a drained node first finishes its skips")
 {
