@@ -178,7 +178,7 @@ public:
             [caller](error_code ec, recovery_verdict const& v) {
                 recovered_shards shards{v.continued, v.missing};
                 std::erase(shards.continued, map_group);
-                caller->complete_all(ec, std::move(shards));
+                caller->complete_all(ec, shards);
             });
         wake();
     }
@@ -456,9 +456,13 @@ private:
         if (options_.self == 0 || !link_.map())
             return {};
         auto const peers = link_.peers().status();
+        // A held copy leads only as a sole voter, which the stored map may not show yet.
+        bool const needs_nobody = std::ranges::any_of(copies_->all(), [this](auto const& c) {
+            return c.second.status.leader == options_.self;
+        });
         auto const asked = admission_.step(
             *link_.map(), link_.is_current(),
-            std::ranges::contains(peers, true, &peer_link_status::connected),
+            needs_nobody || std::ranges::contains(peers, true, &peer_link_status::connected),
             std::ranges::any_of(peers,
                                 [](peer_link_status const& p) {
                                     return !p.connected && p.cause == errc::duplicate_member;
