@@ -160,7 +160,7 @@ public:
     void set_identity(std::uint64_t identity) override
     {
         if (std::exchange(group_->identity, identity) != identity && link_)
-            link_->list_changed();
+            link_->identity_changed();
     }
 
     std::shared_ptr<process_heartbeats const>

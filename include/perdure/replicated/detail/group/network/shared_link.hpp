@@ -103,7 +103,7 @@ public:
     static constexpr std::uint32_t read_responses_number = 0xffff'fffb;
 
     shared_link(World const& world, peer_link_options options)
-        : world_(world), sync_timer_(world), heartbeat_alarm_(world)
+        : world_(world), sync_timer_(world), heartbeat_alarm_(world), identity_alarm_(world)
     {
         options.on_event = [this](peer_link_event const& e) {
             for_each_group([&e](linked_group& g) {
@@ -145,6 +145,7 @@ public:
         if (groups_.empty()) {
             last_ = g;
             heartbeat_alarm_.cancel();
+            identity_alarm_.cancel();
             return closes ? engine_->close() : engine_->stop();
         }
         left_.push_back(g);
@@ -163,11 +164,14 @@ public:
             listening_[g->number] = g;
         list_changed();
     }
-    void list_changed()
+    /// A list costs both sides a visit to all groups, and nobody waits for an identity. So many
+    /// groups that are founded together must not send a list each.
+    void identity_changed()
     {
-        for (auto& [id, p] : peers_)
-            p.has_our_list = false;
-        schedule_sync();
+        if (groups_.size() < groups_per_pause)
+            list_changed();
+        else if (!identity_alarm_.is_set())
+            identity_alarm_.set(world_.now() + 32 * sync_pause(), [this] { list_changed(); });
     }
 
     /// A process is dialled while any group names it. The addresses of `newest` are tried first.
@@ -282,6 +286,8 @@ public:
     }
 
 private:
+    static constexpr std::size_t groups_per_pause = 128;
+
     /// A process that is connected.
     struct peer {
         std::uint64_t boot = 0;
@@ -315,6 +321,16 @@ private:
         return at != groups_.end() && at->second.get() == &g;
     }
 
+    void list_changed()
+    {
+        for (auto& [id, p] : peers_)
+            p.has_our_list = false;
+        schedule_sync();
+    }
+    std::chrono::nanoseconds sync_pause() const
+    {
+        return static_cast<int>(groups_.size() / groups_per_pause) * std::chrono::milliseconds(4);
+    }
     /// Defers sync(), so that no group is notified inside its own call, and groups that open
     /// together send one list. It uses a timer, which may outlive its loop.
     ///
@@ -323,7 +339,7 @@ private:
     {
         if (std::exchange(is_sync_scheduled_, true))
             return;
-        sync_timer_.expires_after(groups_.size() / 128 * std::chrono::milliseconds(4));
+        sync_timer_.expires_after(sync_pause());
         sync_timer_.wait([weak = this->weak_from_this()](error_code) {
             if (auto const self = weak.lock())
                 self->sync();
@@ -684,7 +700,7 @@ private:
     std::shared_ptr<peer_engine> engine_;
     typename World::timer sync_timer_;
     bool is_sync_scheduled_ = false;
-    alarm<World> heartbeat_alarm_;
+    alarm<World> heartbeat_alarm_, identity_alarm_;
     std::shared_ptr<process_heartbeats> heartbeats_ = new_shared<process_heartbeats>();
     std::map<std::string, group_ptr> groups_;         ///< The open groups.
     flat_id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
