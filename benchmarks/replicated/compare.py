@@ -301,8 +301,8 @@ class Comparison:
             began = time.monotonic()
             members.await_placement()
             print_row("founding, seconds", time.monotonic() - began)
-            rows = 8 * shards
-            print_row("writes a second, with one in flight on each shard", members.run_on([0], shards, 1000, most=rows).rate)
+            rows = 2 * shards
+            print_row("writes a second, to each shard in turn, 64 in flight", members.run_on([0], 64, 1000, most=rows).rate)
             time.sleep(self.seconds)
             before = members.processor_seconds()
             time.sleep(self.seconds / 2)

@@ -142,10 +142,11 @@ private:
         return o;
     }
 
-    /// As the peer's callers, each stays with one shard.
+    /// As the peer's callers, each stays with one shard. Those of a growing state visit all.
     void call(std::uint32_t caller)
     {
-        auto const key = perdure::shard_key::of_shard(caller);
+        auto const key = perdure::shard_key::of_shard(
+            benchmark::state_grows ? static_cast<std::uint32_t>(load_->given()) : caller);
         auto const next = [this, caller, at = load_->now()](error_code ec, std::uint64_t) {
             check(ec);
             load_->ended(at, load::clock::now());
