@@ -35,6 +35,8 @@
 
 namespace perdure::detail {
 
+struct shard_map;
+
 /// The progress of one node's backup.
 struct node_backup_status {
     std::chrono::nanoseconds age{};          ///< The highest backup_status::age of its shards.
@@ -49,7 +51,7 @@ public:
     virtual void on_copy(std::uint32_t shard, std::uint32_t shards,
                          std::shared_ptr<state_engine> const&) = 0;
     /// The node calls it at least once a second, as soon as it has a map.
-    virtual node_backup_status step(member_id self, std::uint64_t cluster) = 0;
+    virtual node_backup_status step(member_id self, shard_map const&) = 0;
 
 protected:
     ~copy_observer() = default;
@@ -81,6 +83,7 @@ public:
     /// Calls `f` with the number of shards, as soon as that is known.
     virtual void count_shards(std::function<void(error_code, std::uint32_t)> f) = 0;
     virtual void change(node_request, waiting<>) = 0;
+    virtual void recover(std::vector<member_id> lost, waiting<recovered_shards>) = 0;
 
     virtual sharded_status status() = 0;
     virtual node_measurements measurements() const = 0;
