@@ -329,8 +329,15 @@ TEST_CASE("sharded threads: a copy with another result is outvoted")
     nodes.await([&] { return nodes.on_loop + nodes.off_loop == 3; });
 
     int const on_loop = nodes.on_loop;
-    nodes.value_of(nodes.shard(0).async_execute(act{act::kind::strays}));
-    nodes.await([&] { return nodes.strays == 3; });
+    bool const is_late = GENERATE(false, true);
+    outcome slow, stray;
+    if (is_late)
+        nodes.shard(0).async_execute(act{act::kind::waits}, slow.handler());
+    nodes.shard(0).async_execute(act{act::kind::strays}, stray.handler());
+    if (is_late) // An idle group would fall asleep meanwhile.
+        nodes.run_for(2s);
+    nodes.is_released = true;
+    nodes.await([&] { return stray.error && nodes.strays == 3; });
     CHECK(nodes.on_loop == on_loop);
     nodes.await([&] {
         for (member_id id = 1; id <= 3; ++id)
