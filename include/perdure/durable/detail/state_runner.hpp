@@ -673,6 +673,7 @@ private:
     saving_status saving() const override
     {
         auto status = saver_.status();
+        status.is_lent = core_.is_lent();
         status.is_installing = installations_ != 0;
         status.is_overloaded = status.is_overloaded && !skipper_.awaits_skip(); // It needs entries.
         status.is_skipping = !parts_.awaited_skip &&

@@ -16,6 +16,7 @@ struct saving_status {
     bool is_saving = false;
     bool is_paused = false;
     bool lags = false;          ///< Commands of the log wait, and no other thread is applying them.
+    bool is_lent = false;       ///< Another thread is, so their outcomes come between two steps.
     bool is_overloaded = false; ///< So many commands wait that the log must take no more.
     bool is_installing = false; ///< A fetched snapshot has not replaced the state yet.
     bool is_skipping = false;   ///< It works through commands that throw.

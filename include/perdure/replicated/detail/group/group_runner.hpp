@@ -291,9 +291,9 @@ private:
     /// commands at once, which makes the deadline obsolete. So it is set after their handlers.
     void schedule_step(bool has_answered)
     {
-        auto const deadline = (std::min)(core_.deadline(exchange_->is_busy() || admin_->is_busy() ||
-                                                        turns_.is_busy() || awaits_place_),
-                                         health_.deadline());
+        bool const has_services = exchange_->is_busy() || admin_->is_busy() || turns_.is_busy() ||
+                                  awaits_place_ || is_state_lent_;
+        auto const deadline = (std::min)(core_.deadline(has_services), health_.deadline());
         health_.expect_step(deadline);
         if (steps_by(deadline))
             return;
@@ -458,6 +458,7 @@ private:
         core_.on_state_load(state.is_overloaded);
         core_.on_installing(state.is_installing);
         core_.on_skipping(state.is_skipping);
+        is_state_lent_ = state.is_lent;
         if (!state.lags)
             parts_.state_as_of = r.as_of();
         // The place comes before the turn, so no member holds up its group while it waits for one.
@@ -776,6 +777,7 @@ private:
     bool awaits_place_ = false, awaits_last_place_ = false; ///< See durable_log::take_place.
     bool awaits_retry_ = false; ///< The log was full before that snapshot, and has not tried since.
     bool may_save_last_ = false; ///< may_save() held until the member left its group.
+    bool is_state_lent_ = false; ///< Only a step notices its results, a halt, or a due snapshot.
 };
 
 } // namespace perdure::detail
