@@ -265,13 +265,12 @@ PERDURE_DECL metric_set::family& metric_set::claim(std::string_view name, std::s
     for (auto const& other : families_)
         if ((other.type == "histogram" && is_part_of(other.name, name)) ||
             (type == "histogram" && is_part_of(name, other.name)))
-            throw std::invalid_argument("the metrics " + other.name + " and " +
-                                        std::string(name) +
+            throw std::invalid_argument("the metrics " + other.name + " and " + std::string(name) +
                                         " have samples of one name; rename one of them");
     auto f = std::ranges::find(families_, name, &family::name);
     if (f != families_.end() && f->type != type)
-        throw std::invalid_argument("the metric " + f->name + " is both a " +
-                                    std::string(f->type) + " and a " + std::string(type));
+        throw std::invalid_argument("the metric " + f->name + " is both a " + std::string(f->type) +
+                                    " and a " + std::string(type));
     if (!series_.insert(series.identity).second)
         throw std::invalid_argument(
             "two samples are called " + series.text +

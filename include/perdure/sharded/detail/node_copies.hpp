@@ -403,7 +403,8 @@ private:
             // These two only set how long a lone founder listens for its group. The node has done that.
             o.network.retry_max = std::chrono::milliseconds(1);
             o.network.silence_max = std::chrono::milliseconds(20);
-            if (o.storage.on_event) // The user has set neither, so it is no news that they are ignored.
+            if (o.storage
+                    .on_event) // The user has set neither, so it is no news that they are ignored.
                 o.storage.on_event = [hook = o.storage.on_event](durable_event const& e) {
                     if (e.kind != durable_event_kind::option_ignored)
                         hook(e);

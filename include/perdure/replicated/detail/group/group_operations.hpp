@@ -126,7 +126,10 @@ public:
         while (last < log.length() && log.at(last + 1).kind() != entry_kind::lost)
             ++last;
         auto const* const own = replica.known_members().find(parts_.options.self, log.disk());
-        return {log.accepted(), (std::min)(log.chosen(), last), last, own != nullptr,
+        return {log.accepted(),
+                (std::min)(log.chosen(), last),
+                last,
+                own != nullptr,
                 own && own->role == member_role::voter && parts_.core.beginning().begun(),
                 replica.known_members().voters()};
     }
