@@ -940,6 +940,75 @@ TEST_CASE("sharded backup: an emptied storage begins again")
     CHECK(restored_fleet(b).sum() == 12);
 }
 
+TEST_CASE("sharded backup: a restore does not take unread journals for a lag, or for perdure 0.8")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.kill_all();
+    SECTION("the store fails for a moment")
+    {
+        b.store->before_read = [&store = *b.store](std::string const& key) {
+            if (key.starts_with("node-2-"))
+                store.fail_at = store.calls + 1;
+        };
+        CHECK_THAT(restored_fleet(b, {.accepts_lag = true}).refusal, Catch::Contains("node-2-"));
+        b.store->before_read = nullptr;
+        CHECK(restored_fleet(b, {.accepts_lag = true}).sum() == 6);
+    }
+    SECTION("they were not copied, or the restore may not read them")
+    {
+        b.store->hides_missing = GENERATE(false, true);
+        std::erase_if(b.store->objects, [](auto const& o) { return o.first.starts_with("node-"); });
+        CHECK_THAT(restored_fleet(b).refusal, Catch::Contains("node-"));
+        CHECK(restored_fleet(b, {.accepts_lag = true}).sum() == 0);
+    }
+}
+
+TEST_CASE("sharded backup: a drained node's journal goes even if it is damaged")
+{
+    backed_fleet b;
+    b.f.start(4);
+    REQUIRE(!b.f.add(4));
+    b.f.settle();
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.f.machines.kill("node2");
+    for (auto& [key, object] : b.store->objects)
+        if (key.starts_with("node-2-") && !key.ends_with("catalogue"))
+            object.bytes.front() ^= std::byte{1};
+    REQUIRE(!b.f.error_of(b.f[1].async_drain(2)));
+    b.f.machines.run_for(3min);
+    CHECK(b.objects_in("node-2-") == 0);
+    CHECK(restored_fleet(b).sum() == 6);
+}
+
+TEST_CASE("sharded backup: needed_keys has a new key as soon as a restore needs it")
+{
+    using perdure::aes_gcm_encryption;
+    auto const keys = std::make_shared<aes_gcm_encryption>(1, aes_gcm_encryption::key{});
+    backed_fleet b({1, 2, 3}, 1s,
+                   [&keys](auto& own) { own.f.options.storage.log.packing.encryption = keys; });
+    b.without = {};
+    auto const copy = std::static_pointer_cast<perdure::basic_sharded_backup<world>>(
+        b.backup_of(b.f.machines.world_of("node1"), b.f[1]));
+    auto const shard = b.led_by(1).front();
+    auto const needed_after_command = [&] {
+        b.add_to(shard);
+        b.f.machines.run_for(3s);
+        return copy->status().at(shard).needed_keys;
+    };
+    b.f.machines.run_for(15s);
+    CHECK(needed_after_command() == std::set<std::uint32_t>{1});
+    keys->rotate(2, {std::byte{2}});
+    CHECK(needed_after_command() == std::set<std::uint32_t>{1, 2});
+    auto const objects = b.objects_in("shard-");
+    needed_after_command();
+    CHECK(b.objects_in("shard-") == objects); // The shard holds its records again.
+}
+
 TEST_CASE("sharded backup: a journal's head keeps its bytes")
 {
     using perdure::detail::journal_head;

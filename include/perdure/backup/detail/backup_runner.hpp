@@ -120,6 +120,10 @@ public:
             tail.keys = o.encrypts_copies ? o.log.packing.encryption : nullptr;
             tail.held_bytes = held->bytes.size();
             tail.held_since = times_.of(held->positions.first).began;
+            // A restore needs a new key from now on, but needed_keys has only those of the storage.
+            if (auto const& needed = core.status().needed_keys;
+                tail.keys && needed && !needed->contains(tail.keys->key_id()))
+                send_held();
         }
         // The present millisecond may still get commands.
         auto const now = world_.now();

@@ -65,7 +65,7 @@ struct backup_journal {
             std::ranges::stable_sort(runs, {}, [](auto const& r) { return r.records.first; });
     }
 
-    /// Blocks. After damage in some objects, the result has the others.
+    /// Blocks. After damage in some objects, these count as empty.
     static backup_journal read(backup_storage& storage, shard_filter const& loads, error_code& ec)
     {
         constexpr int attempts_max = 16;
@@ -91,8 +91,11 @@ struct backup_journal {
                 if (ec != condition::corruption) // The whole storage may be away.
                     break;
             }
-            if (failed.size() == failures)
-                return journal;
+            if (failed.size() != failures)
+                continue;
+            for (auto const number : failed)
+                journal.objects.try_emplace(number);
+            return journal;
         }
         ec = explained(errc::unavailable,
                        "the node replaces its journal faster than it can be read");

@@ -60,8 +60,10 @@ public:
     /// The first batch needs an index.
     result write(batch b, error_code& ec)
     {
-        if (b.index)
-            enter(std::move(b.index), b, ec);
+        auto const own = owners_of(b);
+        if (b.index && !own.empty())
+            if (auto const listed = objects_of(*b.index, ec); !ec)
+                ec = backup_index::of(listed).refusal(own.back());
         if (!ec && !std::exchange(is_open_, true))
             open(ec);
         journal_head head{b.every_ms};
@@ -78,6 +80,8 @@ public:
             bytes.insert(bytes.end(), run.bytes->begin(), run.bytes->end());
         storage_->expect_removal(replaced_);
         storage_->put(backup_journal::name_of(++number_), bytes, ec);
+        if (!ec && b.index) // Only now, because a restore expects what the index names.
+            backup_index::enter(*b.index, own, name_, ec);
         if (ec)
             return {};
         journal_.watermarks = std::move(head.watermarks);
@@ -90,7 +94,7 @@ public:
     }
 
 private:
-    void enter(std::unique_ptr<backup_storage> index, batch const& b, error_code& ec) const
+    std::vector<backup_index::owner> owners_of(batch const& b) const
     {
         std::set<std::uint32_t> histories;
         for (auto const& [shard, tail] : b.tails)
@@ -99,7 +103,7 @@ private:
         own.reserve(histories.size());
         for (auto const history : histories)
             own.push_back({name_.cluster, shards_, history});
-        backup_index::enter(*index, own, name_, ec);
+        return own;
     }
 
     void open(error_code& ec)

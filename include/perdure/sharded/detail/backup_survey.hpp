@@ -13,6 +13,9 @@
 #include <perdure/sharded/detail/backup_journal.hpp>
 #include <perdure/sharded/detail/backup_overlay.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -46,6 +49,8 @@ public:
     struct fault {
         std::string storage{};
         error_code cause{};
+        /// Another attempt may find commands there, so this is no lag that an operator could accept.
+        bool is_outage = false;
     };
 
     /// Reads the index. `connect` outlives this object.
@@ -53,7 +58,7 @@ public:
     {
         error_code ec;
         index_ = backup_index::of(objects_of(*connect(backup_index::storage_name), ec));
-        note(backup_index::storage_name, ec);
+        note(backup_index::storage_name, ec, may_pass(ec));
     }
 
     /// The numbers of shards that the index names. perdure 0.8 wrote no index.
@@ -67,13 +72,24 @@ public:
     /// The storages that could not be read.
     std::vector<fault> const& faults() const noexcept { return faults_; }
 
-    /// Call it once, before the functions below. Of `to`, only the history and the keys count.
-    /// @param restores  chooses the shards whose runs stay in memory, for storage_of()
-    void read_shards(std::uint32_t count, restore_point const& to,
-                     backup_journal::shard_filter const& restores)
+    /// Enough for storage_of(). @param restores  chooses the shards whose runs stay in memory
+    void read_journals(backup_journal::shard_filter const& restores)
     {
         for (auto const& j : index_.journals)
             read_journal(j.storage_name(), restores);
+        // Without any watermark, the backup would pass as one of perdure 0.8.
+        if (claims_.empty() && faults_.empty() && !index_.journals.empty())
+            note(index_.journals.front().storage_name(),
+                 explained(make_error_code(boost::system::errc::no_such_file_or_directory),
+                           "all journals of the nodes are missing, or may not be read"));
+    }
+
+    /// Call it once, in place of read_journals(), and before the functions below. Of `to`, only the
+    /// history and the keys count.
+    void read_shards(std::uint32_t count, restore_point const& to,
+                     backup_journal::shard_filter const& restores)
+    {
+        read_journals(restores);
         for (std::uint32_t n = 0; n != count; ++n)
             shards_.push_back(read_shard(n, count, to));
     }
@@ -145,17 +161,23 @@ private:
         std::uint64_t every_ms = 0;
     };
 
-    void note(std::string const& storage, error_code const& ec)
+    static bool may_pass(error_code const& ec)
+    {
+        return ec != condition::corruption && ec != errc::unsupported_version &&
+               ec != boost::system::errc::no_such_file_or_directory &&
+               ec != boost::system::errc::permission_denied;
+    }
+    void note(std::string const& storage, error_code const& ec, bool is_outage = false)
     {
         if (ec)
-            faults_.push_back({storage, ec});
+            faults_.push_back({storage, ec, is_outage});
     }
 
     void read_journal(std::string const& name, backup_journal::shard_filter const& restores)
     {
         error_code ec;
         auto const journal = backup_journal::read(*connect_(name), restores, ec);
-        note(name, ec);
+        note(name, ec, may_pass(ec));
         journal.add_runs(runs_);
         for (auto const& [n, w] : journal.watermarks)
             claims_.emplace(n, claim{w, journal.every_ms});

@@ -181,6 +181,8 @@ private:
             [storage = connect(next.name.storage_name())](error_code& ec) {
                 auto journal = backup_journal::read(
                     *storage, [](auto) { return false; }, ec);
+                if (ec == condition::corruption) // Such an object would stop restores for ever.
+                    ec = {};
                 return journal;
             },
             [this, next](backup_journal journal) {

@@ -53,15 +53,14 @@ inline std::string outdated_text(backup_survey const& survey)
 inline restored_shards judge_backup(backup_survey const& survey, std::uint32_t shards,
                                     restore_point const& to)
 {
+    for (auto const& f : survey.faults())
+        if (f.is_outage || !to.accepts_lag)
+            throw boost::system::system_error(f.cause, "reading the backup in " + f.storage);
     if (to.history == 0 && !survey.outdated().empty())
         throw boost::system::system_error(errc::no_snapshot, outdated_text(survey));
     restored_shards done{(std::min)(survey.complete_ms(), to.unix_ms), survey.lagging(to.unix_ms)};
     if (to.accepts_lag)
         return done;
-    if (!survey.faults().empty())
-        throw boost::system::system_error(survey.faults().front().cause,
-                                          "reading how far the backup has come, in " +
-                                              survey.faults().front().storage);
     for (std::uint32_t n = 0; n != survey.shards().size(); ++n)
         if (survey.shards()[n].end.last == 0)
             throw boost::system::system_error(errc::no_snapshot, restoring_text(n, shards));
