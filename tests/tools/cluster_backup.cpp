@@ -71,7 +71,7 @@ void add_to_all(cluster& nodes)
 }
 
 /// Backs up one unit in each of four shards.
-void back_up(auto const& storage, std::string const& place)
+void back_up(auto const& storage, std::string const& place, char const* separator = "/")
 {
     boost::asio::io_context io;
     cluster nodes(io, 1);
@@ -97,6 +97,8 @@ void back_up(auto const& storage, std::string const& place)
     expect(ctl("times " + place), 0, " to " + last + ", times");
     expect(ctl("verify " + place), 0,
            "shard-2-of-4/ is sound, and gives the state up to entry " + last);
+    expect(ctl("verify " + place + separator + "shard-2-of-4"), 0,
+           "gives the state up to entry " + last);
     REQUIRE(!nodes.run(nodes[1].async_close()).first);
 }
 
@@ -151,7 +153,7 @@ TEST_CASE("tools: a cluster's backup in S3")
             return perdure::object_backend(perdure::s3_client(s3),
                                            {.prefix = prefix + name, .take_over = true});
         },
-        "s3://b/meters");
+        "s3://b/meters", prefix.ends_with('/') ? "/" : "");
     CHECK(restore("s3://b/meters") == 4);
     expect(ctl("verify s3://b/other"), 1, "has no backup");
 }

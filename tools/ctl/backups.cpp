@@ -652,23 +652,58 @@ private:
     std::uint32_t shards_ = 0;
 };
 
+auto in_directory(std::string const& place)
+{
+    return [place](std::string const& name) {
+        return perdure::directory_backend(perdure::posix_files<>(), place + name);
+    };
+}
+auto in_s3(std::string const& place)
+{
+    return [place](std::string const& name) { return s3_at(place + name, {.read_only = true}); };
+}
+
 /// Nothing if there is no cluster's backup.
 std::optional<std::string> read_cluster(arguments const& a, perdure::restore_point const& to)
 {
-    auto place = with_slash(a.backup);
-    auto const in_directory = [&place](std::string const& name) {
-        return perdure::directory_backend(perdure::posix_files<>(), place + name);
-    };
-    auto const in_s3 = [&place](std::string const& name) {
-        return s3_at(place + name, {.read_only = true});
-    };
+    auto const place = with_slash(a.backup);
     if (!place.starts_with(s3_scheme))
-        return cluster_reader(in_directory, place, a, to).run();
-    auto text = cluster_reader(in_s3, place, a, to).run();
+        return cluster_reader(in_directory(place), place, a, to).run();
+    auto text = cluster_reader(in_s3(place), place, a, to).run();
     // A program's prefix need not end with a slash, but a bucket's name does.
     if (!text && place != a.backup && a.backup.find('/', s3_scheme.size()) != a.backup.npos)
-        text = cluster_reader(in_s3, place = a.backup, a, to).run();
+        text = cluster_reader(in_s3(a.backup), a.backup, a, to).run();
     return text;
+}
+
+/// Reads one shard as a group, with the commands that only its cluster's journals have. Nothing if
+/// the place is no shard's.
+std::optional<std::string> read_shard(std::string const& place, arguments const& a,
+                                      perdure::restore_point const& to)
+{
+    using namespace perdure::detail;
+    auto const at = place.rfind("shard-");
+    if (at == place.npos)
+        return std::nullopt;
+    auto const prefix = place.substr(0, at);
+    auto const numbers = numbers_in(place.substr(at));
+    auto const shard = static_cast<std::uint32_t>(numbers[0]);
+    auto const shards = static_cast<std::uint32_t>(numbers[1]);
+    bool const is_s3 = place.starts_with(s3_scheme);
+    if (place != prefix + backup_name(shard, shards) ||
+        (is_s3 && prefix.find('/', s3_scheme.size()) == prefix.npos))
+        return std::nullopt;
+    auto const connect = is_s3 ? connector_of(in_s3(prefix)) : connector_of(in_directory(prefix));
+    backup_survey survey(connect);
+    survey.read_journals([shard](std::uint32_t n) { return n == shard; });
+    for (auto const& f : survey.faults()) {
+        if (f.is_outage)
+            check(f.cause, prefix + f.storage, check_place);
+        std::cerr << prefix << f.storage
+                  << " cannot be read, so the newest commands may be missing: " << f.cause.message()
+                  << '\n';
+    }
+    return backup_reader(survey.storage_of(shard, shards, to.packing), a, to).run(true);
 }
 
 } // namespace
@@ -717,6 +752,8 @@ std::string read_backup(arguments const& a)
             a.backup + " has no cluster, so it takes none of --node, --nodes, --copies, --shards "
                        "and --accept-lag");
     bool const is_group = names::is_of_group(histories.rbegin()->second);
+    if (auto text = is_group ? read_shard(with_slash(a.backup), a, to) : std::nullopt)
+        return std::move(*text);
     if (is_s3)
         return backup_reader(s3_at(place, {.read_only = true}), a, to).run(is_group);
     return backup_reader(perdure::directory_backend(perdure::posix_files<>(), place), a, to)
