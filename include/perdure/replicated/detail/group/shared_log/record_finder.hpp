@@ -58,8 +58,8 @@ public:
                 chain, [&](auto const& s) { return s.positions.last < wanted[done]; });
             if (segment == chain.end())
                 ec = errc::acknowledged_data_lost;
-            else if (auto const offset = locate(in, *segment, wanted[done], ec))
-                done += read_frame(in, *segment, *offset, wanted.subspan(done), visit, ec);
+            else if (auto const found = locate(in, *segment, wanted[done], ec))
+                done += read_frame(in, *segment, *found, wanted.subspan(done), visit, ec);
         }
         return done;
     }
@@ -67,20 +67,27 @@ public:
 private:
     static constexpr std::uint64_t bytes_a_job = 16U << 20;
     static constexpr std::size_t walk_bytes = 64U << 10, read_bytes = 8U << 10;
+    /// To copy so many bytes takes about as long as another call of the system.
+    static constexpr std::size_t long_frame_bytes = 4U << 10;
 
     struct frame {
         position last; ///< Of its records.
         std::uint64_t offset;
     };
+    struct place {
+        std::uint64_t offset, size;
+    };
     struct segment_frames {
         std::vector<frame> all;
         std::uint64_t walked = wal_format::page_bytes;
+        bool are_long = false; ///< The last one was, so the walk reads only the next header.
     };
 
     struct window {
         directory_source<any_files> source;
         std::vector<std::byte> buffer{};
-        std::uint64_t sequence = 0, offset = 0, bytes_read = 0;
+        std::uint64_t sequence = 0, offset = 0;
+        std::uint64_t bytes_read = 0; ///< A short read counts as long_frame_bytes.
 
         /// Reads at least `ahead` bytes, unless it has the wanted ones. Empty after an error.
         bytes get(chain_segment const& s, std::uint64_t at, std::size_t size, std::size_t ahead,
@@ -93,7 +100,7 @@ private:
                 sequence = s.header.sequence;
                 offset = at;
                 buffer.resize(source.read(sequence, at, buffer, ec));
-                bytes_read += buffer.size();
+                bytes_read += (std::max)(buffer.size(), long_frame_bytes);
             }
             if (!ec && at + size > offset + buffer.size())
                 ec = errc::acknowledged_data_lost;
@@ -112,31 +119,36 @@ private:
         }
     };
 
-    /// The offset of the frame with that record. Nothing if this job has not got that far.
-    std::optional<std::uint64_t> locate(window& in, chain_segment const& s, position at,
-                                        error_code& ec)
+    /// Where the frame with that record is. Nothing if this job has not got that far.
+    std::optional<place> locate(window& in, chain_segment const& s, position at, error_code& ec)
     {
         using wal_format::frame_type;
         auto& known = segments_[s.header.sequence];
         while (known.all.empty() || known.all.back().last < at) {
-            auto const h = in.header_at(s, known.walked, walk_bytes, ec);
+            auto const h = in.header_at(s, known.walked, known.are_long ? 0 : walk_bytes, ec);
             if (ec || in.bytes_read >= bytes_a_job)
                 return std::nullopt;
-            if (h.type == frame_type::record || h.type == frame_type::packed)
+            if (h.type == frame_type::record || h.type == frame_type::packed) {
                 known.all.push_back({h.at, known.walked});
+                known.are_long = h.frame_size() >= long_frame_bytes;
+            }
             known.walked += h.frame_size();
         }
-        return std::ranges::lower_bound(known.all, at, {}, &frame::last)->offset;
+        auto const found = std::ranges::lower_bound(known.all, at, {}, &frame::last);
+        auto const end = found + 1 == known.all.end() ? known.walked : (found + 1)->offset;
+        return place{found->offset, end - found->offset};
     }
 
     /// Returns how many of `wanted` the frame has, which is at least one unless it fails.
-    std::size_t read_frame(window& in, chain_segment const& s, std::uint64_t offset,
+    std::size_t read_frame(window& in, chain_segment const& s, place const& found,
                            std::span<position const> wanted,
                            shared_function<void(bytes)> const& visit, error_code& ec)
     {
-        auto const h = in.header_at(s, offset, read_bytes, ec);
+        auto const ahead = found.size >= long_frame_bytes ? found.size : read_bytes;
+        auto const h = in.header_at(s, found.offset, static_cast<std::size_t>(ahead), ec);
         auto const payload =
-            ec ? bytes() : in.get(s, offset + wal_format::frame_bytes, h.size, read_bytes, ec);
+            ec ? bytes()
+               : in.get(s, found.offset + wal_format::frame_bytes, h.size, read_bytes, ec);
         std::size_t count = 0;
         auto const take = [&](position at, bytes record) {
             if (count != wanted.size() && wanted[count] == at) {
