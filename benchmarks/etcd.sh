@@ -11,7 +11,15 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 client=$root/build/benchmarks/etcd-client/benchmark
-endpoints=127.0.0.1:23791,127.0.0.1:23792,127.0.0.1:23793
+
+# Prints the leader's address, because a follower would add a hop.
+leader() {
+    local address
+    for address in 127.0.0.1:2379{1,2,3}; do
+        if [[ $(curl -s --noproxy '*' "http://$address/metrics") == *'etcd_server_is_leader 1'* ]]; then echo "$address"; return; fi
+    done
+    return 1
+}
 
 case $1 in
 install)
@@ -20,6 +28,7 @@ install)
     source scripts/toolchains.sh
     refresh_package_lists
     need etcd etcd-server
+    need curl curl
     install_needed
     if [[ ! -x $client ]]; then
         need_go
@@ -41,14 +50,15 @@ start)
         echo $! >m$i.pid
     done
     for (( i = 0; i != 100; ++i )); do
-        "$client" put --endpoints $endpoints --target-leader --total 1 >/dev/null 2>&1 && exit 0
+        address=$(leader) && "$client" put --endpoints "$address" --total 1 >/dev/null 2>&1 && exit 0
         sleep 0.2
     done
     exit 1 ;;
 put | read)
     what=(put --key-size 8 --val-size 256 --key-space-size 1024)
     [[ $1 == put ]] || what=(range key --consistency l)
-    "$client" "${what[@]}" --endpoints $endpoints --target-leader --conns "$2" --clients "$2" --total "$3" 2>/dev/null |
+    address=$(leader)
+    "$client" "${what[@]}" --endpoints "$address" --conns "$2" --clients "$2" --total "$3" 2>/dev/null |
         sed -n 's/.*Requests\/sec:[^0-9]*\([0-9.]*\).*/\1/p' ;;
 stop)
     for i in 1 2 3; do kill "$(cat "$2/m$i.pid")" 2>/dev/null || true; done
