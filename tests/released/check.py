@@ -204,7 +204,8 @@ def own_host() -> str:
 
 def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
     """What goes wrong when one build of a program writes, and the other one reads."""
-    return (run_together(commands_of(name, "write", [writer, reader, reader], data, own_host()))
+    other = writer if name == "sharded_members" else reader  # The first nodes of a cluster need the same release.
+    return (run_together(commands_of(name, "write", [writer, other, other], data, own_host()))
             or run_together(commands_of(name, "read", [reader, writer, writer], data, own_host())))
 
 
