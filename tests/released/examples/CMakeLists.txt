@@ -63,3 +63,5 @@ endfunction()
 
 # A call names its shard first.
 upgrade_step(2_patterns/sharded_meters.cpp "meters.async_execute_once(used.tenant, " "meters[used.tenant].async_execute_once(")
+# Once its first nodes are drained, a cluster is unwell until its nodes have `joins`. This program cannot set that.
+upgrade_step(2_patterns/sharded_meters.py "print(operate(\"health\")" "print(operate(\"health\", expected=1)")
