@@ -21,7 +21,7 @@
 
 namespace perdure::detail {
 
-/// What one open copy knows of its group.
+/// The facts that one open copy knows of its group.
 struct copy_standing {
     group_number group = 0;
     std::uint64_t identity = 0;

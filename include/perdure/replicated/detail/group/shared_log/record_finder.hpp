@@ -119,7 +119,7 @@ private:
         }
     };
 
-    /// Where the frame with that record is. Nothing if this job has not got that far.
+    /// The place of the frame with that record. Nothing if this job has not got that far.
     std::optional<place> locate(window& in, chain_segment const& s, position at, error_code& ec)
     {
         using wal_format::frame_type;
