@@ -13,6 +13,7 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/durable/sessions.hpp>
+#include <perdure/durable/shard_keys.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/durable/typed_record.hpp>
 

@@ -4,7 +4,7 @@
 #ifndef PERDURE_SHARDED_KEY_HPP
 #define PERDURE_SHARDED_KEY_HPP
 
-#include <perdure/bytes/hash.hpp>
+#include <perdure/durable/shard_keys.hpp>
 
 #include <cstdint>
 
@@ -20,9 +20,8 @@ namespace perdure {
 class shard_key {
 public:
     /// From a text, bytes, an integer, or anything else that hash_key takes.
-    template <class Key>
-        requires requires(Key const& key) { hash_key(key, std::uint64_t{0}); }
-    shard_key(Key const& key) noexcept : value_(hash_key(key, std::uint64_t{0}))
+    template <detail::routing_key Key>
+    shard_key(Key const& key) noexcept : value_(detail::routing_hash(key))
     {
     }
 
@@ -37,7 +36,7 @@ public:
     /// The number of its shard. Precondition: `shards` is not 0.
     std::uint32_t shard(std::uint32_t shards) const noexcept
     {
-        return static_cast<std::uint32_t>(value_ % shards);
+        return detail::shard_of_hash(value_, shards);
     }
 
 private:
