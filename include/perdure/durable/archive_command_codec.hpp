@@ -53,6 +53,9 @@ struct archive_command_codec {
             if constexpr (detail::is_variant<T>)
                 if (detail::version_of<T>() == readers.version && value.index() >= readers.alternatives)
                     refuse("a member of the group does not know this command");
+            if constexpr (requires { highest_alternative_in(value); }) // It carries other commands.
+                if (highest_alternative_in(value) >= readers.alternatives)
+                    refuse("a member of the group does not know this message");
             auto const encoded = [&readers](T const& v, detail::member_watch* members) {
                 memory_sink sink;
                 context_of(sink) = {members, &readers.classes};

@@ -61,7 +61,8 @@ enum class problem_kind : std::uint8_t {
     outvoted,
     /// The group has outgrown this member's list of members, and it lacks replicated_options::joins.
     unsafe_founder,
-    /// A log_consumer of the state's log makes no progress, so the log grows. The text names it.
+    /// A log_consumer of the state's log makes no progress, so the log grows. Or the same of a
+    /// consumer of entities' events. The text names it.
     consumer_stuck,
     /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
     map_unavailable,
@@ -78,6 +79,10 @@ enum class problem_kind : std::uint8_t {
     options_differ,
     /// A second process claims to be a node of a sharded state, or one with an older copy of its disk.
     duplicate_node,
+    /// Messages or timers of entities have thrown, and wait for an operator.
+    dead_letters,
+    /// More messages of entities wait for a shard than their limit, or none has arrived for a minute.
+    messages_wait,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -154,6 +159,10 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "options_differ";
     case problem_kind::duplicate_node:
         return "duplicate_node";
+    case problem_kind::dead_letters:
+        return "dead_letters";
+    case problem_kind::messages_wait:
+        return "messages_wait";
     }
     return {};
 }

@@ -4,8 +4,10 @@
 #ifndef PERDURE_DURABLE_HOST_HPP
 #define PERDURE_DURABLE_HOST_HPP
 
+#include <perdure/durable/shard_keys.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <chrono>
 #include <concepts>
 #include <cstdint>
 
@@ -52,6 +54,9 @@ concept state_factory = requires(F const& make, state_use use) {
     } -> std::same_as<State>;
 };
 
+/// The time that `State::stamp_time` gets: see state_machine.
+using command_time = std::chrono::sys_time<std::chrono::milliseconds>;
+
 /// The context of a command. A state receives it if it has `apply(command, apply_info)`.
 struct apply_info {
     /// The command's log index. It is the same on all members and in every replay, so the state may
@@ -63,6 +68,7 @@ struct apply_info {
     bool is_replay = false;
     std::uint8_t version =
         1; ///< The version of `apply` that it was given for: see apply_version_of.
+    shard_keys keys{}; ///< The state's shard. Outside a sharded state, it is shard 0 of 1.
 };
 
 } // namespace perdure

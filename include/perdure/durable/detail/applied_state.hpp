@@ -484,7 +484,7 @@ private:
 
     void run(any_command& command, durable_record const& how)
     {
-        command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+        command.apply(changed_by(command), {reached_, is_replay_, how.apply, types_.keys});
         if (auto const digest = command.result_digest(); digest != 0)
             results_.add(reached_, digest);
     }
@@ -518,8 +518,11 @@ private:
             run(command, how);
         } catch (...) {
             // The caller is told that the command has no effect, so a late copy must have none.
-            if (!how.from && how.key.leaves_tombstones)
-                remember_error(command, how, code_of(std::current_exception(), errc::apply_threw));
+            // But a full queue is no fault of the command, whose caller repeats it with the same key.
+            auto const error = code_of(std::current_exception(), errc::apply_threw);
+            if (!how.from && how.key.leaves_tombstones &&
+                limit_of(error) != command_limit::waiting_messages)
+                remember_error(command, how, error);
             throw;
         }
         memory_sink sink;

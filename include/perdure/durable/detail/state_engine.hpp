@@ -48,6 +48,7 @@ struct state_status {
     error_code snapshot_error{};
     bool is_rebuilding = false; ///< A command threw, and the state has not caught up since.
     std::uint64_t bytes = 0;    ///< Of the last snapshot and the commands since.
+    bool is_lent = false;       ///< Another thread has it, until the next call of on_change.
 };
 
 /// The engine that runs the first state of a log, as all states on that log share it.
@@ -58,6 +59,8 @@ public:
     virtual durable_types const& types() const noexcept = 0;
     virtual state_metrics metrics() const = 0;
     virtual std::optional<std::set<std::uint32_t>> needed_keys() const = 0;
+    /// The time that a command would get now: see durable_types::stamp_time.
+    virtual std::uint64_t agreed_time() const = 0;
     virtual void add_problem_source(problem_source) = 0;
     /// A standby has stopped for good. The problems show that even while the state is not open.
     virtual void report_stop(std::optional<health_problem> const&) = 0;
@@ -106,7 +109,8 @@ public:
 
     any_state const& state() const noexcept { return *state_; }
     /// Called on the loop after each change of the state, and with an error once the state has
-    /// stopped. Must not throw.
+    /// stopped. Must not throw. With a state_lender it also comes before the state is lent, and must
+    /// then only read it.
     void on_change(shared_function<void(error_code)> f) { changed_ = std::move(f); }
 
     virtual void open(arriving<durable_report>&) = 0;

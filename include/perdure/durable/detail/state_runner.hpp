@@ -105,8 +105,10 @@ public:
                 parts_.storage->clients(),
                 saver_.error(),
                 core_.is_rebuilding(),
-                saver_.schedule().next_bytes()};
+                saver_.schedule().next_bytes(),
+                core_.is_lent()};
     }
+    std::uint64_t agreed_time() const override { return parts_.agreed_time(); }
     state_metrics metrics() const override
     {
         return {log() ? log()->records().status() : log_status(), times_.histogram(),
@@ -921,9 +923,10 @@ private:
         using kind = state_effect::kind;
         switch (e.what) {
         case kind::offer:
-            if (may_lend())
-                parts_.lender->lend();
-            return;
+            if (!may_lend())
+                return;
+            tell_change({}); // Under load, the state is lent again before the inbox is empty.
+            return parts_.lender->lend();
         case kind::read:
             return call_oldest(reads_, e.ec ? e.ec : copier_refusal());
         case kind::flushed:

@@ -62,6 +62,7 @@ struct shard_copy {
     bool serves = false;                          ///< See serves_calls.
     bool has_served = false;                      ///< Since it was opened.
     bool is_observed = false;
+    bool leads = false;         ///< As its lead_observer knows.
     bool is_held = false;       ///< See replicated_group::hold.
     bool is_older = false;      ///< It is from an older copy of the node's disk, so it stays held.
     bool is_superseded = false; ///< A recovery has replaced its group by the one that it `joins`.
@@ -102,6 +103,8 @@ public:
           wake_(std::move(wake))
     {
     }
+
+    std::weak_ptr<lead_observer> leads;
 
     bool has_ended() const noexcept { return is_abandoned_; }
     std::map<group_number, shard_copy> const& all() const noexcept { return all_; }
@@ -338,6 +341,7 @@ private:
             c.engine.group->hold(holds);
         c.serves = !c.is_held && serves_calls(c.status, g);
         c.has_served = c.has_served || c.serves;
+        tell_lead(n, c);
         if (auto const o = observer_.lock(); o && n != map_group && g.identity != 0 && !c.is_held &&
                                              !map.pending_recovery(n) &&
                                              !std::exchange(c.is_observed, true))
@@ -372,6 +376,14 @@ private:
                 wake_();
         });
         c.engine.group->change(std::move(*request), make_arriving<>(std::move(done), executor_));
+    }
+
+    void tell_lead(group_number n, shard_copy& c)
+    {
+        bool const now = n != map_group && c.serves && c.status.leader == options_.self;
+        if (std::exchange(c.leads, now) != now)
+            if (auto const o = leads.lock())
+                o->on_lead(n, now ? c.engine.state : nullptr);
     }
 
     // -- opening and closing
@@ -434,6 +446,8 @@ private:
         c.founders = o.joins == 0 ? o.members.size() : 0;
         if (n == map_group)
             c.store = make_coordination_engine(world_, o);
+        else
+            types_.keys = shard_keys(n, map.shard_count());
         c.engine = c.store ? c.store->group() : make_replicated_engine(world_, o, types_);
         if (options_.threads > 1 && n != map_group && !types_.database)
             threads_.take(c.engine.state->host());
@@ -470,6 +484,7 @@ private:
     {
         c.at = phase::busy;
         c.serves = false;
+        tell_lead(n, c);
         auto done = on_loop([this, n, has_left](error_code) {
             auto& closed = all_.at(n);
             // A copy works until it is closed, so its group may have taken it back meanwhile.

@@ -57,6 +57,18 @@ protected:
     ~copy_observer() = default;
 };
 
+/// Follows the shards that one node leads. Its functions must not call the node.
+class lead_observer {
+public:
+    /// Gets the node's copy when that begins to lead, and null when it has ceased to.
+    virtual void on_lead(std::uint32_t shard, std::shared_ptr<state_engine> const&) = 0;
+    /// The node has closed, or could not open.
+    virtual void on_end(error_code) = 0;
+
+protected:
+    ~lead_observer() = default;
+};
+
 /// A query for one shard. See client_engine::query.
 struct shard_query {
     std::uint32_t number = 0;
@@ -89,6 +101,8 @@ public:
     virtual node_measurements measurements() const = 0;
     virtual std::string address() const = 0;
     virtual void observe(std::weak_ptr<copy_observer>) = 0;
+    /// Call it before open().
+    virtual void observe_leads(std::weak_ptr<lead_observer>) = 0;
     /// Calls `f` for each open copy of a shard.
     virtual void for_each_copy(std::function<void(state_engine const&)> const& f) const = 0;
 };

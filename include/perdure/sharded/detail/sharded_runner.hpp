@@ -209,6 +209,10 @@ public:
         copies_->observe(std::move(observer));
         wake();
     }
+    void observe_leads(std::weak_ptr<lead_observer> observer) override
+    {
+        copies_->leads = std::move(observer);
+    }
     void for_each_copy(std::function<void(state_engine const&)> const& f) const override
     {
         for (auto const& [n, c] : copies_->all())
@@ -304,6 +308,8 @@ private:
         router_.abandon();
         keeper_->stop();
         copies_->abandon();
+        if (auto const leads = copies_->leads.lock())
+            leads->on_end(is_abandoned ? ec : errc::closed);
         roll_.stop(is_abandoned ? ec : errc::closed);
         link_.stop(is_abandoned ? ec : errc::closed);
         lock_ = nullptr;

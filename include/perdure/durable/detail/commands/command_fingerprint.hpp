@@ -53,9 +53,11 @@ inline std::uint64_t make_fingerprint(std::uint32_t scheme, std::span<std::byte 
 /// The bytes to compare if the value holds an unordered container, whose order may differ in a retry.
 /// result_hash cannot serve here, because it leaves out reals, pointers and the order of a vector.
 /// @param readers  see portable_oarchive::write_for
+/// @param always   gives the bytes of any other value too
 template <class T>
 std::optional<std::vector<std::byte>> sorted_bytes(T const& value,
-                                                   class_versions const* readers = nullptr)
+                                                   class_versions const* readers = nullptr,
+                                                   bool always = false)
 {
     memory_sink sink;
     context_of(sink) = {.readers = readers, .sorts_unordered = true};
@@ -67,7 +69,7 @@ std::optional<std::vector<std::byte>> sorted_bytes(T const& value,
         ...) { // An element cannot be saved alone, as in a cycle. All such values count as equal.
         return std::vector<std::byte>();
     }
-    return context_of(sink).has_unordered ? std::optional(sink.release()) : std::nullopt;
+    return always || context_of(sink).has_unordered ? std::optional(sink.release()) : std::nullopt;
 }
 
 /// Whether they are surely of different commands. 0 means no fingerprint.

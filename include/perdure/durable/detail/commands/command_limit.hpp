@@ -24,14 +24,15 @@ enum class command_limit : std::uint8_t {
     keys,
     send_queue,
     waiting_queries,
-    waiting_calls
+    waiting_calls,
+    waiting_messages
 };
 
 struct command_limit_text {
     std::string_view label; ///< In metrics.
     std::string_view reason;
 };
-inline constexpr std::array<command_limit_text, 7> command_limit_texts{{
+inline constexpr std::array<command_limit_text, 8> command_limit_texts{{
     {"bytes_waiting_max", "replica_options::bytes_waiting_max: so many bytes of commands wait at "
                           "this member; send less, or raise it"},
     {"memory_budget",
@@ -45,6 +46,8 @@ inline constexpr std::array<command_limit_text, 7> command_limit_texts{{
     {"queries", "the limit for queries: 256 MiB of them wait for this state; send fewer at a time"},
     {"calls", "the option bytes_waiting_max of this client or node: so many bytes of calls wait "
               "here; send less, or raise it"},
+    {"messages", "entity_options::waiting_max: so many messages or events wait for a destination of "
+                 "this command; see the problems, or raise it"},
 }};
 
 /// errc::overloaded, with the name of the limit in its what().
@@ -71,8 +74,8 @@ inline std::optional<command_limit> limit_of(error_code const& ec)
     return std::nullopt;
 }
 
-/// The commands that each limit has refused. The limits from send_queue on refuse no command
-/// of a state.
+/// The commands that each limit has refused. The limits from send_queue on are not those of
+/// a state's engine.
 struct refusal_counts {
     std::array<std::uint64_t, static_cast<std::size_t>(command_limit::send_queue)> by_limit{};
 

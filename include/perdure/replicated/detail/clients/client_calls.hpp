@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
@@ -263,7 +264,9 @@ private:
             c.may_have_applied = true;
             return false;
         }
-        if (ec == errc::closed || ec == errc::unavailable || ec == errc::overloaded) {
+        // A limit in the state itself holds on all members.
+        if (ec == errc::closed || ec == errc::unavailable ||
+            (ec == errc::overloaded && limit_of(ec) != command_limit::waiting_messages)) {
             c.refused = ec == errc::overloaded ? ec : error_code();
             return false;
         }
