@@ -94,6 +94,7 @@ class PerdureConan(ConanFile):
             "replicated_tls": ("with_openssl", ["replicated", "secret", "openssl::ssl", "openssl::crypto"], False),
             "replicated_etcd": ("with_json", ["replicated", "boost::json"], False),
             "sharded": (None, ["replicated", "placement", "backup"], False),
+            "entities": (None, ["sharded"], False),
             "standby": (None, ["replicated"], False),
             "workflow": (None, ["replicated", "retry"], False),
             "transaction": (None, ["replicated"], False),

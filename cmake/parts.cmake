@@ -99,6 +99,7 @@ perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
     replicated/detail/coordination/etcd_gateway.hpp replicated/detail/coordination/etcd_text.hpp
     replicated/detail/coordination/request_slot.hpp)
 perdure_part(sharded PARTS replicated placement backup)
+perdure_part(entities PARTS sharded)
 perdure_part(standby PARTS replicated)
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)

@@ -7,7 +7,7 @@
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
 # Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (it draws seeds),
 # address (CI runs it under AddressSanitizer too: the search, and the tests of lifetimes),
-# extended (CI runs it, but a plain tests/run.sh does not; all files of test_groups and test_cores have this label).
+# extended (CI runs it, but a plain tests/run.sh does not; all files of test_groups, test_entities and test_cores have this label).
 # support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
@@ -51,6 +51,7 @@ endfunction()
 
 # Ninja starts them in this order, so the slowest comes first.
 perdure_share_program(groups replicated sharded backup standby transaction workflow evidence)
+perdure_share_program(entities entities)
 perdure_share_program(storage wal snapshot durable headers)
 perdure_share_program(search search)
 perdure_share_program(loop world simulation detector retry metrics)
@@ -93,7 +94,7 @@ function(perdure_test source)
     set_property(TARGET ${program} APPEND PROPERTY PERDURE_TESTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
     perdure_link(${program} PARTS ${arg_PARTS} LINK ${arg_LINK})
   endif()
-  if(program MATCHES "^test_(groups|cores)$")
+  if(program MATCHES "^test_(groups|entities|cores)$")
     list(APPEND arg_LABELS extended)
   endif()
   add_test(NAME ${name} COMMAND ${program} --file ${name}.cpp)

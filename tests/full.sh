@@ -7,7 +7,7 @@ source scripts/system.sh
 source scripts/stages.sh
 
 # A part chooses the tests that have its name, and those in `also`.
-parts=(bytes ring placement availability world detector retry repair wal snapshot durable databases backup replicated sharded standby workflow transaction simulation)
+parts=(bytes ring placement availability world detector retry repair wal snapshot durable databases backup replicated sharded entities standby workflow transaction simulation)
 declare -A also=([wal]="search/log evidence/cut_write" [retry]=evidence/ [workflow]=evidence/ [databases]=sqlite_bank
     [durable]="search/{database,skips} databases/ sqlite_bank" [replicated]="search/{group,slow_links,coordination,linearizability} evidence/ databases/ sqlite_bank")
 # These topics also run their rows of scripts/release.sh.

@@ -72,9 +72,9 @@ inline std::string tenant(long n)
 }
 
 /// Simulated nodes of one sharded state. Machine 0 is a client.
-template <class State, class Command>
+template <class State, class Command, class Node = perdure::basic_sharded<State, Command, world>>
 class basic_fleet {
-    using meters = perdure::basic_sharded<State, Command, world>;
+    using meters = Node;
 
     struct process {
         std::shared_ptr<void> before; ///< Outlives the node.

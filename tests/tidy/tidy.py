@@ -69,7 +69,7 @@ def check_includes(path, text):
             # replicated states, which are durable ones on several machines, standbys and backups, which have copies of them, workflows, whose journals
             # are either, and transactions, whose participants are durable states. Durable and replicated states call the engines of snapshots, and of logs, themselves.
             runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "backup": ["durable"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"],
-                    "sharded": ["durable", "replicated", "backup"]}
+                    "sharded": ["durable", "replicated", "backup"], "entities": ["durable", "replicated", "sharded"]}
             # Parts that copy the files of logs and snapshots know their formats, and a standby uses the connections of groups.
             copying = ("wal/detail/format/", "wal/detail/repair/", "snapshot/detail/store/layout", "snapshot/detail/store/reader")
             folders = {"replicated": ("wal/detail/format/",), "backup": copying, "standby": (*copying, "replicated/detail/link/")}

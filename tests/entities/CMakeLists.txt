@@ -1,0 +1,3 @@
+perdure_test(cow_set.cpp PARTS entities LABELS core)
+perdure_test(state.cpp PARTS entities LABELS core format)
+perdure_test(calls.cpp PARTS entities simulation LABELS sim)
