@@ -11,6 +11,7 @@
 #include <perdure/detector.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/durable/checkpointer.hpp>
+#include <perdure/entities.hpp>
 #include <perdure/error.hpp>
 #include <perdure/metrics.hpp>
 #include <perdure/placement.hpp>

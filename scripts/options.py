@@ -21,7 +21,8 @@ PAGE = ROOT / "docs/options.md"
 # The sections of the page, by the directories of the headers.
 PARTS = {
     "detector": "Failure detector", "snapshot": "Snapshots", "wal": "Log", "ring": "Hash ring", "availability": "Availability",
-    "durable": "Durable state", "replicated": "Groups", "sharded": "Sharded state", "backup": "Backup", "retry": "Retry",
+    "durable": "Durable state", "replicated": "Groups", "sharded": "Sharded state", "entities": "Entities",
+    "backup": "Backup", "retry": "Retry",
     "standby": "Standby", "transaction": "Transactions", "workflow": "Workflows", "placement": "Placement", "repair": "Repair",
     "simulation": "Simulator",
 }

@@ -62,6 +62,7 @@ nav:
       - Large states: docs/large_states.md
       - Replicated state: docs/replicated.md
       - Sharded state: docs/sharded.md
+      - Entities: docs/entities.md
       - SQLite and RocksDB: docs/databases.md
       - Backup: docs/backup.md
       - Retry: docs/retry.md
@@ -133,6 +134,7 @@ nav:
       - Replicated group: docs/formats/replicated.md
       - Shared log: docs/formats/shared_log.md
       - Sharded state: docs/formats/sharded.md
+      - Entities: docs/formats/entities.md
       - Admin: docs/formats/admin.md
       - Standby: docs/formats/standby.md
       - Repair: docs/formats/repair.md

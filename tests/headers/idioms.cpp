@@ -249,6 +249,22 @@ void shard_operations(sharded<account, long>& node)
     TRY(node["key"].async_query(&account::balance)(token));
 }
 
+// Tries entities/entity_ref.hpp entities/entities.hpp
+void entity_operations(sharded_entities<account, long>& bank, durable_entities<account, long>& local,
+                       dead_letter<std::variant<long>> const& letter)
+{
+    TRY(bank["key"].async_execute(1L, token));
+    TRY(bank["key"].async_execute_once("request", 1L, token));
+    TRY(bank["key"].async_query(&account::balance, token));
+    TRY(local["key"].async_query(&account::balance, token));
+    TRY(bank["key"].async_get(token));
+    TRY(bank.async_list({}, token));
+    TRY(bank.async_receive("consumer", token));
+    TRY(bank.async_dead_letters(token));
+    TRY(bank.async_repeat(letter, token));
+    TRY(bank.async_drop(letter, token));
+}
+
 // Tries replicated/peer_link.hpp
 void link_operations(peer_link& link, std::span<std::byte const> message)
 {

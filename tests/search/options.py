@@ -8,7 +8,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 HEADERS = HERE.parents[1] / "include" / "perdure"
-PARTS = ["wal", "snapshot", "durable", "backup", "standby", "replicated", "sharded", "workflow", "transaction"]
+PARTS = ["wal", "snapshot", "durable", "backup", "standby", "replicated", "sharded", "entities", "workflow", "transaction"]
 LEFT_OUT = {
     "archive_limits": "the draw of durable_options sets its only field",
     "etcd_options": "it needs an etcd server",

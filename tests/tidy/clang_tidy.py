@@ -47,7 +47,7 @@ UNITS = [
     Unit("own functions", r"tests/types/own_functions\.cpp"),  # They would replace the archive's in other files.
     Unit("FUSE", r"tests/system/power_cuts/recorder\.cpp"),  # Its macro must precede its includes.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
-    Unit("tests of groups", r"tests/(backup|evidence|replicated|sharded|standby|transaction)/"),
+    Unit("tests of groups", r"tests/(backup|entities|evidence|replicated|sharded|standby|transaction)/"),
     Unit("tests of headers and tools", r"tests/(headers|tools)/", starts_first=True),
     Unit("other libraries", r"tests/(types|databases)/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),

@@ -1,0 +1,1 @@
+perdure_benchmark(entities PARTS entities LINK perdure::compiled_sharded)
