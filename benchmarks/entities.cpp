@@ -145,14 +145,16 @@ using done_function = std::function<void(error_code, long)>;
 long keep_calling(asio::io_context& io, int in_flight, auto const& goes_on, auto const& call)
 {
     long started = 0, ended = 0;
-    done_function const done = [&](error_code ec, long) {
+    done_function next;
+    auto const done = [&next](error_code ec, long result) { next(ec, result); };
+    next = [&](error_code ec, long) {
         require(ec);
         ++ended;
         if (goes_on(started))
-            call(started++, std::cref(done));
+            call(started++, done);
     };
     while (started != in_flight)
-        call(started++, std::cref(done));
+        call(started++, done);
     benchmark::run_until(io, [&] { return ended == started; });
     return ended;
 }

@@ -9,8 +9,12 @@
 #include <perdure/entities/detail/entity_state.hpp>
 #include <perdure/entities/detail/shard_dispatcher.hpp>
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -136,6 +140,33 @@ TEST_CASE("entity state: a refused or throwing call changes nothing, and time ne
     // A message is never refused.
     s.apply(detail::entity_delivery<command>{{}, 0, {{0, 99, "x", "a", pay{"b", 1}}}}, {});
     CHECK(s.tables().messages.size() == 2);
+}
+
+template <class Pointer>
+struct pointing {
+    std::vector<Pointer> numbers;
+
+    void apply(long n)
+    {
+        if (numbers.empty())
+            numbers.emplace_back(new long(0));
+        if ((*numbers[0] += n) < 0)
+            throw std::domain_error("negative");
+    }
+    void serialize(auto& archive, unsigned) { archive& numbers; }
+};
+
+TEMPLATE_TEST_CASE("entity state: a copy shares no pointer", "", std::shared_ptr<long>,
+                   std::unique_ptr<long>)
+{
+    detail::entity_state<pointing<TestType>, long, std::string> s;
+    auto const add = [&s](long n) { s.apply(detail::entity_call<long>{{}, "a", n}, {}); };
+    add(5);
+    CHECK_THROWS(add(-9));
+    auto const view = s.tables();
+    add(1);
+    CHECK(*s.get("a").value().numbers.at(0) == 6);
+    CHECK(*view.entities.find("a")->value.numbers.at(0) == 5);
 }
 
 TEST_CASE("entity state: a message that is too large becomes a dead letter, and others pass it")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Plants the bugs of famous.py, own.py and sharded.py in a copy of the headers, and checks whether perdure's searches find them: tests/evidence/README.md.
+"""Plants the bugs of famous.py, own.py, sharded.py and entities.py in a copy of the headers, and checks whether perdure's searches find them: tests/evidence/README.md.
 
 A bug counts as found if a search reports a violation at a seed, and passes at the same seed without the bug. Crashes, assertions and
 the failures in tests/search/known do not count.
@@ -20,6 +20,7 @@ from typing import NoReturn
 
 sys.dont_write_bytecode = True
 from catalogue import Bug  # noqa: E402
+from entities import ENTITIES  # noqa: E402
 from famous import FAMOUS  # noqa: E402
 from own import OWN  # noqa: E402
 from searches import ENGINES, REPLACED, SEARCHES  # noqa: E402
@@ -27,8 +28,9 @@ from sharded import SHARDED  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build" / "evidence"
-FOUND = {ROOT / "tests/evidence/famous.tsv": FAMOUS, ROOT / "tests/evidence/own.tsv": OWN, ROOT / "tests/evidence/sharded.tsv": SHARDED}
-BUGS = {bug.name: bug for bug in FAMOUS + OWN + SHARDED}
+FOUND = {ROOT / "tests/evidence/famous.tsv": FAMOUS, ROOT / "tests/evidence/own.tsv": OWN, ROOT / "tests/evidence/sharded.tsv": SHARDED,
+         ROOT / "tests/evidence/entities.tsv": ENTITIES}
+BUGS = {bug.name: bug for bug in FAMOUS + OWN + SHARDED + ENTITIES}
 # A search that only reports this has not found a bug that loses data: the edit may just have led it to another problem.
 STANDSTILL = "once all faults are over|can be promoted|after the faults|never completes|does not (recover|complete|continue)"
 unplanted_failures: list[int] = []
@@ -230,7 +232,7 @@ def main() -> int:
     parser.add_argument("what", choices=["replay", "search", "build", "check"],
                         help="replay: the recorded seeds\nsearch: anew\nbuild: only the program of --search\n"
                              "check: only whether the edits fit the headers")
-    parser.add_argument("bugs", nargs="*", help="names of bugs, or 'famous', 'own' or 'sharded'; all without")
+    parser.add_argument("bugs", nargs="*", help="names of bugs, or 'famous', 'own', 'sharded' or 'entities'; all without")
     parser.add_argument("--seed", type=int, default=1, help="search: the first seed (1)")
     parser.add_argument("--seconds", type=float, default=60, help="search: processor time for each bug (60)")
     parser.add_argument("--minutes", type=float, help="search: processor time for all bugs together, instead of --seconds")
@@ -238,10 +240,10 @@ def main() -> int:
     parser.add_argument("--record", action="store_true", help="search: write the seeds to the .tsv files")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="compilers at a time")
     given = parser.parse_intermixed_args()
-    groups = {"famous": FAMOUS, "own": OWN, "sharded": SHARDED, **{name: [bug] for name, bug in BUGS.items()}}
+    groups = {"famous": FAMOUS, "own": OWN, "sharded": SHARDED, "entities": ENTITIES, **{name: [bug] for name, bug in BUGS.items()}}
     if unknown := [name for name in given.bugs if name not in groups]:
         parser.error(f"there is no bug '{unknown[0]}'; there are: {', '.join(groups)}")
-    bugs = [bug for name in given.bugs or ["famous", "own", "sharded"] for bug in groups[name]]
+    bugs = [bug for name in given.bugs or ["famous", "own", "sharded", "entities"] for bug in groups[name]]
     if given.what == "replay":
         return replay(bugs, given.jobs)
     if given.what == "search":

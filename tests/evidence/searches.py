@@ -25,7 +25,7 @@ class Search:
 
 
 SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "database": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4,
-            "sharded": 6}
+            "sharded": 6, "entities": 6}
 
 SEARCHES = {
     **{f"search/{name}": Search(f"search/{name}.cpp", "search: *", engines) for name, engines in SERVICES.items()},

@@ -65,7 +65,7 @@ auto parts_of(basic_sharded<Types...> const*) -> std::pair<sharded_options, shar
  *
  *  | the entity has            | meaning                                                             |
  *  |---------------------------|---------------------------------------------------------------------|
- *  | `Entity()`, and copies    | It is a value: a copy shares nothing that a command changes.        |
+ *  | `Entity()`, and a move    | A copy must share nothing that a command changes. So an aggregate with pointers is copied through `serialize`, and so is a class without a copy constructor. |
  *  | `apply(c)`, or `apply(c, entity_context<Command, Event>&)` | One for each kind of command, with any result. It is deterministic, as for a state_machine. |
  *  | `serialize`               | It is saved, and changes by class versions.                         |
  *  | `noexcept` on `apply`, or `apply_is_strong` | Optional. Without them, the entity is copied before each command, to take back one that throws. |

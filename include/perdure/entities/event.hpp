@@ -47,7 +47,8 @@ public:
     auto end() const noexcept { return events_.end(); }          ///< The end of the events.
     std::size_t size() const noexcept { return events_.size(); } ///< At most 256.
 
-    /// Lets the shard forget these events. It returns at once, so a crash may still repeat them.
+    /// Lets the shard forget these events. It returns at once, so after a crash or a close they may
+    /// still come again.
     void acknowledge() const
     {
         if (acknowledge_)

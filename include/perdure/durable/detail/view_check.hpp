@@ -32,60 +32,66 @@ concept view_type = (std::is_pointer_v<T> && std::is_object_v<std::remove_pointe
                     requires { typename T::iterator_category; } ||
                     (std::is_trivially_copyable_v<T> && (like_string_view<T> || like_span<T>));
 
-/// @tparam Depth  the levels to look into, because a type may contain itself
-template <class T, int Depth = 12>
-constexpr bool holds_view();
+struct any_view {
+    template <class T>
+    static constexpr bool is = view_type<T>;
+};
 
-/// Initialises any member of an aggregate. With a Depth, it refuses those that hold a view. Both
-/// forms have the same overloads, so only a view makes them differ.
-template <int Depth>
+/// Whether a type is or has one that is `Wanted::is`, or a reference.
+/// @tparam Depth  the levels to look into, because a type may contain itself
+template <class Wanted, class T, int Depth = 12>
+constexpr bool holds();
+
+/// Initialises any member of an aggregate. With a Depth, it refuses those that hold such a type. Both
+/// forms have the same overloads, so only that makes them differ.
+template <class Wanted, int Depth>
 struct member_probe {
     template <class T>
-        requires(!holds_view<T, Depth>())
+        requires(!holds<Wanted, T, Depth>())
     operator T() const& // NOLINT(google-explicit-constructor)
     {
         std::terminate();
     }
     /// With `&&`, a constructor that takes any value does not win, such as that of std::expected.
     template <class T>
-        requires(holds_view<T, Depth>())
+        requires(holds<Wanted, T, Depth>())
     operator T() && = delete; // NOLINT(google-explicit-constructor)
 };
 
-template <int Depth, std::size_t>
-using nth_probe = member_probe<Depth>;
+template <class Wanted, int Depth, std::size_t>
+using nth_probe = member_probe<Wanted, Depth>;
 
 /// Tries one more member at a time. Structured bindings would not compile for base classes and unions.
-template <class T, int Depth, std::size_t... Members>
-constexpr bool member_holds_view(std::index_sequence<Members...>)
+template <class Wanted, class T, int Depth, std::size_t... Members>
+constexpr bool member_holds(std::index_sequence<Members...>)
 {
     constexpr std::size_t count = sizeof...(Members), count_max = 32;
-    if constexpr (count > count_max || !requires { T{nth_probe<0, Members>()...}; })
+    if constexpr (count > count_max || !requires { T{nth_probe<Wanted, 0, Members>()...}; })
         return false;
-    else if constexpr (!requires { T{nth_probe<Depth, Members>()...}; })
+    else if constexpr (!requires { T{nth_probe<Wanted, Depth, Members>()...}; })
         return true;
     else
-        return detail::member_holds_view<T, Depth>(std::make_index_sequence<count + 1>());
+        return detail::member_holds<Wanted, T, Depth>(std::make_index_sequence<count + 1>());
 }
 
-template <class T, int Depth>
-inline constexpr bool part_holds_view = false;
-template <class T, int Depth>
-inline constexpr bool part_holds_view<std::reference_wrapper<T>, Depth> = true;
-template <class First, class Second, int Depth>
-inline constexpr bool part_holds_view<std::pair<First, Second>, Depth> =
-    holds_view<First, Depth>() || holds_view<Second, Depth>();
-template <class... Parts, int Depth>
-inline constexpr bool part_holds_view<std::tuple<Parts...>, Depth> =
-    (holds_view<Parts, Depth>() || ...);
-template <class... Parts, int Depth>
-inline constexpr bool part_holds_view<std::variant<Parts...>, Depth> =
-    (holds_view<Parts, Depth>() || ...);
-template <class T, class Error, int Depth>
-inline constexpr bool part_holds_view<std::expected<T, Error>, Depth> = holds_view<Error, Depth>();
+template <class Wanted, class T, int Depth>
+inline constexpr bool part_holds = false;
+template <class Wanted, class T, int Depth>
+inline constexpr bool part_holds<Wanted, std::reference_wrapper<T>, Depth> = true;
+template <class Wanted, class First, class Second, int Depth>
+inline constexpr bool part_holds<Wanted, std::pair<First, Second>, Depth> =
+    holds<Wanted, First, Depth>() || holds<Wanted, Second, Depth>();
+template <class Wanted, class... Parts, int Depth>
+inline constexpr bool part_holds<Wanted, std::tuple<Parts...>, Depth> =
+    (holds<Wanted, Parts, Depth>() || ...);
+template <class Wanted, class... Parts, int Depth>
+inline constexpr bool part_holds<Wanted, std::variant<Parts...>, Depth> =
+    (holds<Wanted, Parts, Depth>() || ...);
+template <class Wanted, class T, class Error, int Depth>
+inline constexpr bool part_holds<Wanted, std::expected<T, Error>, Depth> = holds<Wanted, Error, Depth>();
 
-template <class T, int Depth>
-constexpr bool holds_view()
+template <class Wanted, class T, int Depth>
+constexpr bool holds()
 {
     using type = std::remove_cv_t<T>;
     // NOLINTBEGIN(bugprone-branch-clone): each test compiles only if those before it have failed.
@@ -93,15 +99,21 @@ constexpr bool holds_view()
         return false;
     else if constexpr (std::is_reference_v<T>)
         return true;
-    else if constexpr (view_type<type> || part_holds_view<type, Depth - 1>)
+    else if constexpr (Wanted::template is<type> || part_holds<Wanted, type, Depth - 1>)
         return true;
     else if constexpr (requires { typename type::value_type; }) // Also optional and expected.
-        return holds_view<typename type::value_type, Depth - 1>();
+        return holds<Wanted, typename type::value_type, Depth - 1>();
     else if constexpr (std::is_aggregate_v<type>)
-        return detail::member_holds_view<type, Depth - 1>(std::index_sequence<0>());
+        return detail::member_holds<Wanted, type, Depth - 1>(std::index_sequence<0>());
     else
         return false;
     // NOLINTEND(bugprone-branch-clone)
+}
+
+template <class T>
+constexpr bool holds_view()
+{
+    return holds<any_view, T>();
 }
 
 /// A program cannot add the declaration to one of perdure's wrappers.

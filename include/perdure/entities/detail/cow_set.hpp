@@ -40,10 +40,14 @@ public:
 
     T const& operator*() const noexcept { return node_->value; }
     T const* operator->() const noexcept { return &node_->value; }
-    /// Copies the value first, if it is shared.
+    /// Copies the value first, if it is shared. A type can have its own `cow_copy` for that.
     T& edit()
     {
-        if (node_->owners.load(std::memory_order_acquire) != 1)
+        if (node_->owners.load(std::memory_order_acquire) == 1)
+            return node_->value;
+        if constexpr (requires { cow_copy(node_->value); })
+            *this = cow(cow_copy(node_->value));
+        else
             *this = cow(node_->value);
         return node_->value;
     }

@@ -7,11 +7,13 @@
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/listed_queries.hpp>
 #include <perdure/durable/detail/commands/versions.hpp>
+#include <perdure/durable/detail/declarations.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/host.hpp>
 #include <perdure/durable/shard_keys.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/entities/context.hpp>
+#include <perdure/entities/detail/deep_copy.hpp>
 #include <perdure/entities/detail/entity_commands.hpp>
 #include <perdure/entities/detail/entity_tables.hpp>
 #include <perdure/error.hpp>
@@ -78,9 +80,11 @@ struct entity_apply {
  */
 template <class Entity, class Command, class Event>
 class entity_state {
-    static_assert(std::default_initializable<Entity> && std::copyable<Entity>,
-                  "an entity needs a default constructor, and must be copyable: a command that "
-                  "throws is taken back, and a snapshot keeps the old value");
+    static_assert(std::default_initializable<Entity> && std::movable<Entity>,
+                  "an entity needs a default constructor, and a move constructor and assignment");
+    static_assert(std::copyable<Command> && std::copyable<Event>,
+                  "the commands and events of entities must be copyable, because they may be sent "
+                  "again");
     static_assert(!has_previous_version<Entity> && !has_previous_version<Command>,
                   "entities and their commands change by class versions, not by previous_version");
 
@@ -99,6 +103,8 @@ public:
     static auto result_for(std::variant<Alternatives...>*)
         -> entity_result<typename apply_of<Alternatives>::stored_result...>;
     using result = decltype(result_for(static_cast<variant*>(nullptr)));
+
+    entity_state() { require_public_declarations<Entity>(); }
 
     tables_type const& tables() const noexcept { return t_; }
 
@@ -155,13 +161,13 @@ public:
     std::optional<Entity> get(std::string const& key) const
     {
         auto const* const found = t_.entities.find(key);
-        return found ? std::optional(found->value) : std::nullopt;
+        return found ? std::optional(detail::deep_copy(found->value)) : std::nullopt;
     }
     /// The whole entity, or the encoded result of a query that it lists.
     using answer = std::variant<Entity, std::vector<std::byte>>;
     answer copy(std::string const& key) const
     {
-        return read(key, [](Entity const& e) { return answer(std::in_place_index<0>, e); });
+        return read(key, [](Entity const& e) { return answer(std::in_place_index<0>, detail::deep_copy(e)); });
     }
     answer ask(std::string const& key, std::uint32_t number,
                std::vector<std::byte> const& arguments) const
@@ -336,7 +342,7 @@ private:
                 break;
             auto const timer = *first;
             t_.remove_timers(timer->key, timer->name);
-            deliver(timer->key, timer->key, timer->command, info);
+            deliver(timer->key, timer->key, detail::deep_copy(timer->command), info);
         }
         return result_at<1>(receipt());
     }
@@ -376,7 +382,7 @@ private:
         auto& e = exists ? t_.entities.edit(place).value : fresh.emplace();
         auto const old_digest = exists ? digest_of(e) : 0;
         if (exists && (may_be_refused || !how::is_strong))
-            before.emplace(e);
+            before.emplace(detail::deep_copy(e));
         typename how::stored_result outcome{};
         try {
             if constexpr (std::is_void_v<typename how::result>)
@@ -417,17 +423,17 @@ private:
     {
         auto const& key = actions.key();
         for (auto& m : actions.messages_)
-            send(key, std::move(m.key), std::move(m.command), keys);
+            send(key, std::move(m.key), detail::unshared(m.command), keys);
         for (auto& e : actions.events_) {
             auto id = next_id(keys);
             t_.add(cow(queued_event<Event>{std::move(e.consumer), t_.clock,
-                                           {std::move(id), key, std::move(e.event)}}));
+                                           {std::move(id), key, detail::unshared(e.event)}}));
         }
         for (auto& timer : actions.timers_) {
             t_.remove_timers(key, timer.name);
             if (timer.command)
                 t_.add(cow(entity_timer<variant>{key, std::move(timer.name), timer.due,
-                                                 std::move(*timer.command)}));
+                                                 detail::unshared(*timer.command)}));
         }
         if (actions.is_erased_) {
             t_.remove_timers(key, std::nullopt);

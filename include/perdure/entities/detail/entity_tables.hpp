@@ -8,6 +8,7 @@
 #include <perdure/durable/host.hpp>
 #include <perdure/entities/dead_letter.hpp>
 #include <perdure/entities/detail/cow_set.hpp>
+#include <perdure/entities/detail/deep_copy.hpp>
 #include <perdure/entities/detail/entity_commands.hpp>
 #include <perdure/entities/event.hpp>
 #include <perdure/entities/options.hpp>
@@ -34,6 +35,7 @@ struct keyed_entity {
     Entity value{};
 
     void serialize(auto& archive, unsigned) { archive& key& value; }
+    friend keyed_entity cow_copy(keyed_entity const& e) { return {e.key, detail::deep_copy(e.value)}; }
 };
 
 template <class Variant>

@@ -119,13 +119,15 @@ auto ask_shard(std::shared_ptr<Engine> const& engine, shard_key key, shard_query
             q.answer = [who, finish = shared_function<result(Answer)>(std::move(finish))](
                            error_code ec, std::span<std::byte const> bytes) {
                 auto answer = decode_query_result<Answer>(bytes, ec);
+                result found{};
                 try {
                     if (!ec)
-                        return who->complete_all({}, finish(std::move(answer)));
+                        found = finish(std::move(answer));
                 } catch (...) {
                     ec = code_of(std::current_exception(), errc::query_threw);
                 }
-                who->complete_all(ec, result());
+                if (!who->empty()) // The program's function may have cancelled the call.
+                    who->complete_front(ec, std::move(found));
             };
             q.is_wanted = [who] { return !who->empty(); };
             query_in<State>(e, key, std::move(q));
