@@ -67,7 +67,7 @@ perdure_program(example_2_patterns_sharded_meters SOURCES sharded_meters.cpp PAR
 add_test(NAME example/2_patterns/sharded_meters
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sharded_meters.py $<TARGET_FILE:example_2_patterns_sharded_meters> $<TARGET_FILE:perdure-ctl>)
 set_tests_properties(example/2_patterns/sharded_meters PROPERTIES LABELS "example;tutorial" TIMEOUT 400)
-perdure_example(entities_wallet.cpp PARTS entities
+perdure_example(entities_wallet.cpp PARTS entities LINK perdure::compiled_sharded
   EXPECT "ann has received 30.*\nann 700. bob 100. .*16 shards: ann 700. bob 100. inn 200. .*64 shards: ann 700. bob 100. cid 50. inn 150. ")
 perdure_example(coordination_lock.cpp PARTS replicated EXPECT "first holder: 1.*second holder: 1.*first holder, late: 0")
 perdure_example(coordination_settings.cpp PARTS replicated EXPECT "settings/colour = green.*settings/limit = 200")

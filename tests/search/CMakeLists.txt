@@ -14,7 +14,7 @@ perdure_test(linearizability.cpp PARTS replicated ${packing} LABELS sim search a
 perdure_test(coordination.cpp PARTS replicated ${packing} LABELS sim search address)
 perdure_test(sharded.cpp PARTS sharded simulation LABELS sim extended) # Its seeds are too slow for the label `search`.
 perdure_test(sharded_backup.cpp PARTS sharded simulation wal_aes_gcm LABELS sim extended)
-perdure_test(entities.cpp PARTS entities simulation LABELS sim extended ALONE)
+perdure_test(entities.cpp PARTS entities simulation LINK perdure::compiled_sharded LABELS sim extended ALONE)
 perdure_test(workflow.cpp PARTS workflow ${packing} LABELS sim search address)
 perdure_test(transaction.cpp PARTS transaction ${packing} LABELS sim search address)
 
