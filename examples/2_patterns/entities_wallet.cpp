@@ -149,7 +149,7 @@ asio::awaitable<void> on_shards(asio::io_context& io, std::uint32_t before, std:
                                            .nodes = {{1, "127.0.0.1:0"}},
                                            .shards = shards};
     perdure::sharded_entities<account, command> bank(io, options);
-    perdure::restore_shards(bank, backup_in("wallet/backup-" + std::to_string(before)));
+    perdure::restore_shards(bank, backup_in("wallet/backup-" + std::to_string(before)), {.shards = before});
     perdure::sharded_backup const copy(io, bank, backup_in("wallet/backup-" + std::to_string(shards)));
     co_await bank.async_open();
 
