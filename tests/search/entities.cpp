@@ -324,6 +324,9 @@ private:
                    std::ranges::none_of(s.nodes, &perdure::sharded_node_status::draining);
         };
         for (int second = 0, calm = 0; calm != 12; ++second) {
+            for (auto const& n : nodes_)
+                if (second == 600 && n.open())
+                    note("  ", n.host.name, ": ", n.open()->status());
             require(second != 600, "after the faults, the shards do not settle");
             cluster_.simulator().run_for(1s);
             calm = std::ranges::all_of(nodes_, is_settled) ? calm + 1 : 0;
