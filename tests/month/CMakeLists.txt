@@ -3,10 +3,10 @@ if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux" OR PERDURE_SANITIZER OR CMAKE_CROSSCOM
   return()
 endif()
 include_directories(${PROJECT_SOURCE_DIR}/tests)
-set(parts simulation detector ring backup replicated sharded standby transaction workflow)
+set(parts simulation detector ring backup replicated sharded entities standby transaction workflow)
 
 # The rows share most of their templates, so they compile as one file.
-add_library(test_month_rows OBJECT states.cpp group.cpp components.cpp locks.cpp retry.cpp sharded.cpp transactions.cpp workflows.cpp)
+add_library(test_month_rows OBJECT states.cpp group.cpp components.cpp locks.cpp retry.cpp sharded.cpp entities.cpp transactions.cpp workflows.cpp)
 set_target_properties(test_month_rows PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 perdure_link(test_month_rows PARTS ${parts})
 perdure_use_common_headers(test_month_rows)
