@@ -218,7 +218,7 @@ TEST_CASE("sharded: an incomplete restore founds no empty shard")
         f.options.shards = 6;
         f.before_construction = [&b](world const& w, perdure::sharded_options const& o) {
             CHECK_THROWS_WITH(perdure::restore_shards<world>(w, o, b.storage()),
-                              Catch::Contains("shard-0-of-6"));
+                              Catch::Contains("a backup of 7 shards onto 6"));
             return nullptr;
         };
         f.start(1);

@@ -104,6 +104,7 @@ public:
     }
 
     bool has_ended() const noexcept { return is_abandoned_; }
+    durable_types const& types() const noexcept { return types_; }
     std::map<group_number, shard_copy> const& all() const noexcept { return all_; }
     /// The new leaders that its copies of shards have seen.
     std::uint64_t elections() const noexcept { return elections_; }

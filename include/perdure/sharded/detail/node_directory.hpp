@@ -34,6 +34,7 @@ struct node_directory {
     /// restore_shards() writes the first of these files, and renames it when it is done.
     static constexpr char const* restoring_mark = "restoring";
     static constexpr char const* restored_mark = "restored";
+    static constexpr char const* fetched_name = "old-shard"; ///< See share_order::fetched.
     static constexpr char const* log_name = "shared-log";
 
     struct contents {

@@ -14,13 +14,17 @@
 #include <perdure/sharded/detail/restored_share.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
+#include <perdure/sharded/detail/share_builder.hpp>
 #include <perdure/sharded/options.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
+#include <boost/asio/error.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,7 +33,8 @@ namespace perdure::detail {
 inline std::string restoring_text(std::uint32_t shard, std::uint32_t shards)
 {
     return "restoring " + backup_name(shard, shards) +
-           ", whose name must have the backup's number of shards";
+           ", whose name must have the backup's number of shards; to change that, or to shard a "
+           "durable state or a group, see docs/sharded.md#change-the-number-of-shards";
 }
 
 /// @param flaw  completes "the backup of shard 3"
@@ -74,10 +79,65 @@ inline restored_shards judge_backup(backup_survey const& survey, std::uint32_t s
     return done;
 }
 
+/// The backup that a restore reads.
+struct old_backup {
+    std::uint32_t shards = 1;
+    bool is_cluster = true; ///< Otherwise it is that of a durable state or a group.
+};
+
+[[noreturn]] inline void refuse_shards(std::string const& why)
+{
+    throw boost::system::system_error(asio::error::invalid_argument, why);
+}
+
+/// A builder could take any backup in the prefix, so it must not guess: one may be a drill's.
+inline old_backup find_backup(backup_survey const& survey, shard_connector const& connect,
+                              std::uint32_t shards, restore_point const& to,
+                              share_builder const& builder)
+{
+    auto const counts = survey.counts();
+    if (!builder.build)
+        return {counts.size() == 1 ? *counts.begin() : shards};
+    if (to.shards > 1 || counts.contains(to.shards))
+        return {to.shards};
+    error_code ec;
+    auto const histories = backup_names::by_history(objects_of(*connect(""), ec));
+    if (ec)
+        throw boost::system::system_error(ec, "reading the backup's prefix");
+    bool const has_state = std::ranges::any_of(
+        histories, [](auto const& h) { return backup_names::any_starts_with(h.second, "owner-"); });
+    if (to.shards == 1)
+        return {1, !has_state};
+    if (counts.size() + (has_state ? 1 : 0) > 1)
+        refuse_shards("the prefix has backups with " + std::string(has_state ? "1, " : "") +
+                      list_text({counts.begin(), counts.end()}) +
+                      " shards; name one with restore_point::shards");
+    return has_state ? old_backup{1, false} : old_backup{counts.empty() ? shards : *counts.begin()};
+}
+
+inline void check_resharding(old_backup const& old, std::uint32_t shards, restore_point const& to,
+                             share_builder const& builder)
+{
+    auto const refuse = [&](char const* why) {
+        refuse_shards("restoring a backup of " + std::to_string(old.shards) +
+                      (old.shards == 1 ? " shard onto " : " shards onto ") + std::to_string(shards) +
+                      ": " + why);
+    };
+    if (!builder.adopts && shards % old.shards != 0)
+        refuse("sharded_options::shards must be the backup's number, or a multiple of it");
+    if (!builder.adopts && !builder.splits && shards != old.shards)
+        refuse("the state needs `void keep_shard(perdure::shard_keys const& keys)`, which drops the "
+               "data of each key for which `keys.contains(key)` is false. The program then calls "
+               "restore_shards(node, storage) of <perdure/sharded/reshard.hpp>");
+    if (to.continues_backup && (!old.is_cluster || shards != old.shards))
+        refuse("other shards cannot continue that backup; give theirs a new prefix, and leave "
+               "restore_point::continues_backup off");
+}
+
 template <class World>
 restored_shards restore_node(World const& world, sharded_options const& options,
                              shard_connector const& connect, restore_point const& to,
-                             restore_progress const& progress)
+                             restore_progress const& progress, share_builder const& builder)
 {
     validate(options);
     option_check{"sharded_options::"}(options.self != 0 && options.joins == 0, "joins",
@@ -102,28 +162,71 @@ restored_shards restore_node(World const& world, sharded_options const& options,
         if (!ec)
             node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
     check(ec, "restoring into " + options.directory);
+    auto const remove_fetched = [&] {
+        node_directory::remove(files, found.path, node_directory::fetched_name, world.entropy(), ec);
+        check(ec, "restoring into " + options.directory);
+    };
+    remove_fetched();
 
     // While one client lives, the next ones reuse its connection and its credentials.
     auto const first_client = connect(backup_index::storage_name);
     backup_survey survey(connect);
-    if (!survey.counts().empty() || to.continues_backup)
-        survey.read_shards(options.shards, to,
-                           [&share](auto n) { return std::ranges::binary_search(share, n); });
-    auto done = judge_backup(survey, options.shards, to);
-    for (auto const n : share) {
-        backup_storage_of<backup_overlay> storage(survey.storage_of(n, options.shards, to.packing));
-        auto const path = found.path + '/' + name_of_group(n);
-        auto const& shard = done.share[n] =
-            restore_directory(storage, path, to, world.entropy(), ec, files, options.self);
-        check(ec, restoring_text(n, options.shards));
+    auto const old = find_backup(survey, connect, options.shards, to, builder);
+    bool const replays = builder.adopts || !old.is_cluster || old.shards != options.shards;
+    if (replays)
+        check_resharding(old, options.shards, to, builder);
+    std::set<std::uint32_t> sources;
+    for (auto const n : share)
+        sources.insert(n % old.shards);
+    restored_shards done;
+    if (old.is_cluster) {
+        if (!survey.counts().empty() || to.continues_backup)
+            survey.read_shards(old.shards, to,
+                               [&](auto n) { return builder.adopts || sources.contains(n); });
+        done = judge_backup(survey, old.shards, to);
+    }
+
+    auto const fetch = [&](std::uint32_t n, restore_point const& point, std::string const& path) {
+        auto const storage = old.is_cluster ? std::make_unique<backup_storage_of<backup_overlay>>(
+                                                  survey.storage_of(n, old.shards, to.packing))
+                                            : connect("");
+        auto shard =
+            restore_directory(*storage, path, point, world.entropy(), ec, files, options.self);
+        check(ec, old.is_cluster ? restoring_text(n, old.shards) : "restoring the state's backup");
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
-        if (shard.next_is_undated && done.complete_unix_ms != 0) {
+        if (shard.next_is_undated && old.is_cluster && done.complete_unix_ms != 0) {
             if (!to.accepts_lag)
                 refuse_lag({n}, "does not know which of its commands came before the wanted time");
             insert_node(done.lagging, n);
         }
+        if (!old.is_cluster)
+            done.complete_unix_ms = shard.unix_ms;
+        return shard;
+    };
+    auto const report = [&](std::uint32_t n, restored_backup const& shard) {
+        done.share[n] = shard;
         if (progress)
             progress(n, shard);
+    };
+    if (replays) {
+        share_order order{old.shards, share, found.path,
+                          found.path + '/' + node_directory::fetched_name};
+        order.fetch = [&](std::uint32_t n, restore_point const& point) {
+            remove_fetched();
+            return fetch(n, point, order.fetched);
+        };
+        order.report = report;
+        order.ends_at = [&done](std::uint64_t unix_ms) {
+            done.complete_unix_ms = (std::min)(done.complete_unix_ms, unix_ms);
+        };
+        auto const cut = builder.build(order);
+        remove_fetched();
+        write_small_file(files, found.path, node_directory::restoring_mark,
+                         encode_share(share, cut), ec);
+        check(ec, "restoring into " + options.directory);
+    } else {
+        for (auto const n : share)
+            report(n, fetch(n, to, found.path + '/' + name_of_group(n)));
     }
     // All shards continue in one history, even if an earlier cluster has begun it only in some.
     if (to.continues_backup)

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <vector>
 
@@ -32,13 +33,25 @@ inline std::vector<group_number> share_of(shard_map const& first, member_id node
     return share;
 }
 
-/// For the mark that a restore leaves in the directory.
-inline std::vector<std::byte> encode_share(std::vector<group_number> const& share)
+/// For the mark that a restore leaves in the directory. @param cut  see share_builder::build
+inline std::vector<std::byte> encode_share(std::vector<group_number> const& share,
+                                           std::uint64_t cut = 0)
 {
     std::vector<std::byte> bytes;
     for (auto const n : share)
         byte_writer(bytes).u32(n);
+    if (cut != 0) {
+        byte_writer(bytes).u32(map_group); // No shard has this number.
+        byte_writer(bytes).u64(cut);
+    }
     return bytes;
+}
+
+/// The digest of the cut in such a mark. 0: each shard was restored by itself.
+inline std::uint64_t cut_in(std::span<std::byte const> mark)
+{
+    byte_reader in(mark.last((std::min<std::size_t>)(mark.size(), 12)));
+    return in.u32() == map_group ? in.u64() : 0;
 }
 
 /// Whether a directory was restored with this share. Otherwise a shard would have no founder, or two.
@@ -50,7 +63,7 @@ inline bool has_share(std::vector<group_number> const& share, std::span<std::byt
     std::ranges::sort(copies);
     if (mark.empty() && !share.empty())
         return copies == share;
-    return std::ranges::includes(copies, share) && std::ranges::equal(mark, encode_share(share));
+    return std::ranges::includes(copies, share) && std::ranges::equal(mark, encode_share(share, cut_in(mark)));
 }
 
 } // namespace perdure::detail

@@ -72,6 +72,8 @@ public:
 
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual sharded_options const& options() const noexcept = 0;
+    virtual any_world const& world() const noexcept = 0;
+    virtual durable_types const& types() const noexcept = 0;
     virtual void open(waiting<>) = 0;
     virtual void close(waiting<>) = 0;
     virtual void abandon() = 0;

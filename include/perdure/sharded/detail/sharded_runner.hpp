@@ -115,6 +115,8 @@ public:
     bool has_ended() const noexcept { return life_.is(phase::closed); }
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     sharded_options const& options() const noexcept override { return options_; }
+    any_world const& world() const noexcept override { return world_; }
+    durable_types const& types() const noexcept override { return copies_->types(); }
     std::string address() const override { return link_.peers().address(); }
 
     void open(waiting<> caller) override
@@ -238,6 +240,13 @@ private:
                                  "the directory " + options_.directory +
                                      ", which was restored for another node or other nodes, shards "
                                      "or copies; restore it with the program's options"));
+        auto const cut = cut_in(found.restored_share);
+        if (found.is_restored && !found.map && types().hears_other_shards && cut == 0)
+            return end(explained(errc::wrong_type,
+                                 "the directory " + options_.directory +
+                                     ", whose shards were restored one by one, which loses or "
+                                     "doubles their messages; call restore_shards(node, storage) of "
+                                     "<perdure/sharded/reshard.hpp> before async_open"));
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;
@@ -247,7 +256,7 @@ private:
         }
         has_shards_ = std::ranges::any_of(found.copies, [](auto n) { return n != map_group; });
         first_.is_restored = found.is_restored;
-        founding_ = founding_digest(first_);
+        founding_ = founding_digest(first_) ^ (cut << 1); // Two cuts must not found one cluster.
         stored_version_ = found.map ? found.map->version : 0;
         copies_->on_map_stored(stored_version_);
         auto const* const own = found.map ? found.map->node(options_.self) : nullptr;
@@ -653,7 +662,7 @@ private:
                       : "a founding waits for node " + list_text(missing_founders());
         return make_problem(problem_kind::no_leader, "has no map, because " + why,
                             "start the others; all first nodes need the same nodes, shards and "
-                            "copies, and all or none must be restored",
+                            "copies, and all or none must be restored, to the same moment",
                             keeper_->failure());
     }
 

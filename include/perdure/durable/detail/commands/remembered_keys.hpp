@@ -153,6 +153,16 @@ public:
         count_last(time, bytes);
     }
 
+    /// Calls `f(time, key, outcome)` for each key, the oldest first.
+    void for_each(auto&& f) const
+    {
+        for (auto i = first_; i != blocks_.size(); ++i)
+            for (auto in = blocks_[i].reader(); in.remaining() != 0;) {
+                auto const e = read(in);
+                f(e.time, e.key, e.kept);
+            }
+    }
+
     /// The number of bytes that save() writes.
     std::uint64_t saved_bytes() const noexcept
     {

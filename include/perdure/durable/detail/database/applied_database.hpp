@@ -228,6 +228,20 @@ public:
     }
     void end_replay() noexcept { effects_.end_replay(); }
 
+    /// Changes the data outside the log, for a restore that then saves them. Call commit() first.
+    void change(shared_function<void(any_state&)> const& f)
+    {
+        database_.begin();
+        if (auto* const sql = command_.stamped())
+            sql->set_stamp(std::nullopt);
+        database_.begin_command();
+        f(state_.value());
+        database_.check_command();
+        if (database_.is_command_rolled_back() || !database_.end_command(true))
+            throw_if(errc::apply_threw, "the change of the database was rolled back");
+        database_.commit();
+    }
+
     /// Returns the code of the exception of `read`.
     error_code query(shared_function<void(any_state const&)> const& read, query_switch& stop)
     {

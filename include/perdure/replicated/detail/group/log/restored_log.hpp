@@ -54,7 +54,8 @@ public:
     }
 
     /// Replays one record. Returns an error if the state cannot be opened.
-    error_code take(position at, std::span<std::byte const> record, replay_target& target)
+    /// @param target  has look_ahead, replay and pass_over, as a replay_target does
+    error_code take(position at, std::span<std::byte const> record, auto& target)
     {
         is_complete_ = record[0] == backup_end_tag && at <= point_.index + 1;
         if (is_complete_ && record.size() > 1)
@@ -140,7 +141,7 @@ public:
 
 private:
     error_code apply_next(entry_kind kind, command_source const& from,
-                          std::span<std::byte const> bytes, replay_target& target)
+                          std::span<std::byte const> bytes, auto& target)
     {
         auto const at = ++point_.index;
         if (kind == entry_kind::command && point_.take(from)) {
