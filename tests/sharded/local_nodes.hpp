@@ -58,7 +58,10 @@ public:
         if (id > o.nodes.size())
             o.nodes.push_back(place(id));
         kill(id);
-        auto const error = run((nodes_[id] = std::make_unique<node>(io_, o))->async_open()).first;
+        auto& made = *(nodes_[id] = std::make_unique<node>(io_, o));
+        if (before_opening)
+            before_opening(made);
+        auto const error = run(made.async_open()).first;
         INFO(error.what());
         REQUIRE(!error);
     }
@@ -90,6 +93,7 @@ public:
     }
 
     perdure::sharded_options options{.shards = 4, .patience = std::chrono::minutes(1)};
+    std::function<void(node&)> before_opening;
 
 private:
     boost::asio::io_context& io_;

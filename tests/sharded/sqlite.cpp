@@ -4,15 +4,22 @@
 // Shards whose states live in SQLite, on real nodes that have a secret.
 
 #include "local_nodes.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/durable.hpp>
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/secret.hpp>
+#include <perdure/sharded/reshard.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <string>
 #include <tuple>
+#include <vector>
 
 namespace {
 
@@ -28,7 +35,14 @@ struct visits : perdure::sqlite_state {
     {
         return value<long>("SELECT count(*) FROM visits WHERE page = ?", page).value();
     }
-    static constexpr std::tuple queries{&visits::count};
+    long all() const { return value<long>("SELECT count(*) FROM visits").value(); }
+    void keep_shard(perdure::shard_keys const& keys)
+    {
+        for (auto const& [page] : rows<std::string>("SELECT DISTINCT page FROM visits"))
+            if (!keys.contains(page))
+                execute("DELETE FROM visits WHERE page = ?", page);
+    }
+    static constexpr std::tuple queries{&visits::count, &visits::all};
 };
 
 } // namespace
@@ -84,5 +98,69 @@ TEST_CASE("sharded: SQLite states move with their rows and their idempotency key
         for (perdure::member_id id = 2; id <= 4; ++id)
             CHECK(nodes.run<long>(nodes[id].async_query(page, &visits::count, page)).second ==
                   rounds);
+    }
+}
+
+TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and then to six")
+{
+    temporary_directory const directory;
+    auto const storage_in = [&directory](std::string const& prefix) {
+        return [root = directory.path() + prefix](std::string const& name) {
+            return perdure::directory_backend(perdure::posix_files<>(), root + name);
+        };
+    };
+    using cluster = sharded_tests::local_nodes<visits, std::string>;
+    constexpr long pages = 12;
+    auto const visit_all = [](cluster& nodes, auto const& state_of, int round) {
+        for (int n = 0; n != pages; ++n) {
+            auto const page = "page" + std::to_string(n);
+            auto const [error, count] = nodes.run<long>(
+                state_of(page).async_execute_once(page + '/' + std::to_string(round), page));
+            REQUIRE(!error);
+            CHECK(count == round);
+        }
+    };
+
+    boost::asio::io_context io;
+    {
+        cluster none(io, 0);
+        perdure::durable<visits, std::string> alone(io, {.directory = directory.path() + "/alone"});
+        perdure::backup copy(io, alone, storage_in("/1/")(""));
+        perdure::error_code opened = perdure::errc::closed;
+        alone.async_open([&opened](perdure::error_code ec, auto const&) { opened = ec; });
+        none.await([&opened] { return !opened; });
+        REQUIRE(!none.run(copy.async_open()).first);
+        visit_all(none, [&alone](auto const&) -> auto& { return alone; }, 1);
+        REQUIRE(!none.run(copy.async_reach(alone.status().applied)).first);
+    }
+    int rounds = 1;
+    std::string source = "/1/";
+    for (auto const shards : {2U, 6U}) {
+        cluster nodes(io, 3);
+        nodes.options.shards = shards;
+        auto const target = '/' + std::to_string(shards) + '/';
+        std::vector<std::unique_ptr<perdure::sharded_backup>> copies;
+        nodes.before_opening = [&](cluster::node& node) {
+            perdure::restore_shards(node, storage_in(source));
+            copies.push_back(std::make_unique<perdure::sharded_backup>(io, node, storage_in(target)));
+        };
+        for (perdure::member_id id = 1; id <= 3; ++id)
+            nodes.start(id);
+        auto const shard_of = [&nodes](std::string const& page) { return nodes[2][page]; };
+        ++rounds;
+        for (int round = 1; round <= rounds; ++round) // All but the last are repetitions.
+            visit_all(nodes, shard_of, round);
+        long all = 0;
+        for (auto const& shard :
+             nodes.run<std::vector<perdure::shard_result<long>>>(nodes[1].async_query_all(&visits::all))
+                 .second)
+            all += shard.value;
+        CHECK(all == rounds * pages);
+        auto const end = std::chrono::steady_clock::now() + std::chrono::seconds(3);
+        nodes.await([&] {
+            return std::chrono::steady_clock::now() > end &&
+                   nodes[1].status().backup_age == std::chrono::seconds(0);
+        });
+        source = target;
     }
 }

@@ -151,8 +151,9 @@ restore_shards(basic_sharded<State, Command, World, Codec> const& node, Connect 
         else
             return r.split(), 0;
     };
+    detail::share_builder const builder{splitting_state<State>, messaging_state<State>, build};
     return detail::restore_node(engine.world(), options, detail::connector_of(std::ref(connect)), to,
-                                progress, {splitting_state<State>, messaging_state<State>, build});
+                                progress, &builder);
 }
 
 } // namespace perdure

@@ -97,7 +97,7 @@ inline old_backup find_backup(backup_survey const& survey, shard_connector const
 {
     auto const counts = survey.counts();
     if (!builder.build)
-        return {counts.size() == 1 ? *counts.begin() : shards};
+        return {counts.size() == 1 && to.shards != shards ? *counts.begin() : shards};
     if (to.shards > 1 || counts.contains(to.shards))
         return {to.shards};
     error_code ec;
@@ -137,12 +137,14 @@ inline void check_resharding(old_backup const& old, std::uint32_t shards, restor
 template <class World>
 restored_shards restore_node(World const& world, sharded_options const& options,
                              shard_connector const& connect, restore_point const& to,
-                             restore_progress const& progress, share_builder const& builder)
+                             restore_progress const& progress, share_builder const* given)
 {
+    auto const builder = given ? *given : share_builder();
     validate(options);
     option_check{"sharded_options::"}(options.self != 0 && options.joins == 0, "joins",
                                       options.joins,
                                       "a restore founds a new cluster on a node's disk");
+    option_check{"restore_point::"}(to.shards <= shards_max, "shards", to.shards, "at most 8192");
     auto files = world.blocking_files();
     auto const check = [](error_code ec, std::string const& what) {
         if (ec)

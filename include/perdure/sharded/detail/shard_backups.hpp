@@ -9,7 +9,6 @@
 #include <perdure/backup/restore_options.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
-#include <perdure/sharded/detail/share_builder.hpp>
 #include <perdure/sharded/options.hpp>
 
 #include <cstdint>
@@ -35,11 +34,13 @@ shard_connector connector_of(Connect connect)
 /// Gets each shard that a node has restored.
 using restore_progress = std::function<void(std::uint32_t, restored_backup const&)>;
 
+struct share_builder;
+
 /// The work of restore_shards(). Only the one that has the program's types passes a builder.
 template <class World>
 restored_shards restore_node(World const&, sharded_options const&, shard_connector const&,
                              restore_point const&, restore_progress const&,
-                             share_builder const& = {});
+                             share_builder const* = nullptr);
 
 /// It has the number of shards, so that a restore with another number finds nothing.
 inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
