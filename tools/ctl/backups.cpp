@@ -536,6 +536,7 @@ private:
         error_code unread; // The caller reports a prefix that cannot be read.
         bool const exists =
             counts.contains(shards) ||
+            (!counts.empty() && arguments_.command == "restore") || // It explains the refusal.
             !look_at(place_ + perdure::detail::backup_name(0, shards), unread).empty();
         return exists ? shards : 0;
     }

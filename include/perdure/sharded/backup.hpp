@@ -75,8 +75,8 @@ private:
 /** Prepares a node's directory, so that a new cluster is founded from a basic_sharded_backup. Blocks.
  *
  *  Call it on each first node with that node's options, and then open them as usual. The nodes may
- *  differ from the old ones, but `shards` must not. Each node restores its share, with
- *  restore_backup(). The founding waits until all have done so. After a failure or a crash, repeat it.
+ *  differ from the old ones, but for other `shards` you need sharded/reshard.hpp. Each node restores its
+ *  share, with restore_backup(). The founding waits until all have done so. After a failure or a crash, repeat it.
  *
  *  It first checks how far all shards have come. An idle shard does not lag. A backup of perdure 0.8
  *  lacks the data for this check, and passes it.

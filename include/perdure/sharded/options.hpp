@@ -36,8 +36,8 @@ struct sharded_options {
      *  address changes here, the map follows, unless an operator has given the node another one.
      */
     std::vector<sharded_node> nodes{};
-    /// The number of shards, from 1 to 8192. It never changes, so a node of a cluster with another
-    /// number does not open, unless this has its default.
+    /// The number of shards, from 1 to 8192. Only a restore changes it, so a node of a cluster with
+    /// another number does not open, unless this has its default.
     /// Too high: idle traffic, memory and the requests of a backup grow.
     /// Too low: the nodes' shares are uneven, and each snapshot and move is large.
     std::uint32_t shards = 64;

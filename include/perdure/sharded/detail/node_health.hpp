@@ -170,7 +170,7 @@ inline void add_option_problems(sharded_options const& o, shard_map const& map,
     auto const* const listed = listed_node(o, o.self);
     if (auto conflict = conflict_of_shards(o, map); !conflict.empty())
         to.push_back(make_problem(problem_kind::options_differ, std::move(conflict),
-                                  "that number never changes, so correct the option"));
+                                  "only a restore changes that number, so correct the option"));
     else if (own && !listed->zone.empty() && listed->zone != own->zone)
         to.push_back(make_problem(
             problem_kind::options_differ,
