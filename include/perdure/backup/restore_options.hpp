@@ -39,8 +39,8 @@ struct restore_point {
     /// Lets restore_shards() continue although some shards may lack commands: their backups have not
     /// reached `unix_ms`, or lag the others by over two minutes. restored_shards::lagging names them.
     bool accepts_lag = false;
-    /// The backup's number of shards, for restore_shards(). With 0, the backup supplies it. Set it
-    /// if the prefix has several backups, or perdure 0.8 has written that of a cluster.
+    /// The backup's number of shards, for the restore_shards() that gets a node. With 0, the backup
+    /// supplies it. Set it if the prefix has several backups, or one of a cluster of perdure 0.8.
     std::uint32_t shards = 0;
 };
 

@@ -96,11 +96,14 @@ inline old_backup find_backup(backup_survey const& survey, shard_connector const
                               share_builder const& builder)
 {
     auto const counts = survey.counts();
-    if (!builder.build)
-        return {counts.size() == 1 && to.shards != shards ? *counts.begin() : shards};
+    error_code ec;
+    if (!builder.build) { // The index does not list a cluster of perdure 0.8.
+        bool const is_other = counts.size() == 1 && !counts.contains(shards) &&
+                              objects_of(*connect(backup_name(0, shards)), ec).empty() && !ec;
+        return {is_other ? *counts.begin() : shards};
+    }
     if (to.shards > 1 || counts.contains(to.shards))
         return {to.shards};
-    error_code ec;
     auto const histories = backup_names::by_history(objects_of(*connect(""), ec));
     if (ec)
         throw boost::system::system_error(ec, "reading the backup's prefix");
