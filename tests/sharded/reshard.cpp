@@ -183,7 +183,7 @@ struct cluster : basic_fleet<State, Command> {
     {
         source = std::move(from);
         this->list(3);
-        for (member_id id = 1; id <= 3; ++id) {
+        for (member_id id = 1; id <= 3 && refusal.empty(); ++id) {
             points.try_emplace(id, to);
             this->start(id);
             auto const opened = this->opening(id);
@@ -350,14 +350,15 @@ TEST_CASE("reshard: a new cluster that writes to the old prefix does not mix wit
     drill.backup = store;
     REQUIRE(drill.restore(store).empty());
     charge(drill, "c", 3);
-    drill.machines.run_for(25min); // It has swept the journals by then.
+    drill.machines.run_for(70s);
     drill.kill_all();
 
     CHECK_THAT(meter_cluster(8).restore(store), Catch::Contains("backups with 2, 4 shards"));
-    auto const shards = GENERATE(2U, 4U);
-    meter_cluster f(8, 3);
-    REQUIRE(f.restore(store, {.shards = shards}).empty());
-    CHECK(f.sum(1) == (shards == 2 ? 2 : 3) * units_a_charge);
+    for (auto const shards : {2U, 4U}) {
+        meter_cluster f(8, 3);
+        REQUIRE(f.restore(store, {.shards = shards}).empty());
+        CHECK(f.sum(1) == (shards == 2 ? 2 : 3) * units_a_charge);
+    }
 }
 
 struct bank_cluster : cluster<bank, order> {

@@ -223,8 +223,10 @@ private:
         state->finish();
         return state;
     } catch (boost::system::system_error const& e) {
-        throw boost::system::system_error(e.code(), "replaying shard " + std::to_string(old) +
-                                                        " of the backup: " + e.what());
+        std::string const what = e.what(); // It ends with the code's message, as the new one will.
+        throw boost::system::system_error(e.code(),
+                                          "replaying shard " + std::to_string(old) + " of the backup: " +
+                                              what.substr(0, what.rfind(": " + e.code().message())));
     }
 
     [[noreturn]] static void refuse_clocks(std::uint32_t old, char const* flaw)
