@@ -70,9 +70,7 @@ TEST_CASE("cut: a table")
          {{{0}, {1}}, {{0}, {1}, {2, {2}}, {3, {2}}}},
          {2, 2}},
         {"records that change nothing stay", {{{0}}, {{0}, {0}, {0}, {1, {1}}}}, {1, 3}},
-        {"an acknowledgement of a receipt that is lost",
-         {{{0}, {1}, {2, {0, 1}}}, {{0}}},
-         {2, 1}},
+        {"an acknowledgement of a receipt that is lost", {{{0}, {1}, {2, {0, 1}}}, {{0}}}, {2, 1}},
         {"a chain against the order of the shards",
          {{{0}, {1, {0, 1}}}, {{0}, {1, {0, 0, 5}}}, {{0}, {4}}},
          {1, 1, 2}},
@@ -110,9 +108,8 @@ TEST_CASE("cut: it is the latest of all consistent ones, even from short traces"
             auto const from = random() % shards;
             if (random() % 5 != 0) { // It gets a message of any age.
                 auto const sent = logs[from][random() % logs[from].size()].clock;
-                next.heard[from] = std::max(next.heard[from], random() % 2 != 0
-                                                                  ? sent
-                                                                  : logs[from].back().clock);
+                next.heard[from] =
+                    std::max(next.heard[from], random() % 2 != 0 ? sent : logs[from].back().clock);
                 next.clock += 1 + random() % 3;
             }
             log.push_back(std::move(next));

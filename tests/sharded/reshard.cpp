@@ -87,7 +87,8 @@ struct bank {
             }
         } else if (o.what == order::acknowledge) {
             hear(l.to, l.clock);
-            std::erase_if(outbox, [&](auto const& x) { return x.to == l.to && x.number == l.number; });
+            std::erase_if(outbox,
+                          [&](auto const& x) { return x.to == l.to && x.number == l.number; });
         } else {
             accounts[o.account] += 1'000'000;
             throw std::runtime_error("half done");
@@ -111,7 +112,10 @@ struct bank {
         return accounts.contains(name) ? accounts.at(name) : 0;
     }
     std::vector<letter> letters() const { return outbox; }
-    void serialize(auto& archive, unsigned) { archive& accounts& outbox& sent& received& clock& heard; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& accounts& outbox& sent& received& clock& heard;
+    }
 
     std::uint64_t logical_clock() const { return clock; }
     std::span<std::uint64_t const> heard_clocks() const { return heard; }
@@ -135,7 +139,10 @@ struct bank {
         received.clear();
     }
     /// An idempotency key is the name of its account.
-    static bool keeps_key(std::string_view key, shard_keys const& keys) { return keys.contains(key); }
+    static bool keeps_key(std::string_view key, shard_keys const& keys)
+    {
+        return keys.contains(key);
+    }
 
     static constexpr bool exactly_once = true;
     static constexpr std::tuple queries{&bank::sum, &bank::balance, &bank::letters};
@@ -222,7 +229,8 @@ void charge(Fleet& f, auto&& state_of, std::string const& request, long expected
 template <class State>
 void charge(cluster<State, record>& f, std::string const& request, long expected_times)
 {
-    charge(f, [&f](std::string const& key) { return f[2][key]; }, request, expected_times);
+    charge(
+        f, [&f](std::string const& key) { return f[2][key]; }, request, expected_times);
 }
 constexpr long units_a_charge = tenants * (tenants + 1) / 2;
 
@@ -255,7 +263,8 @@ TEST_CASE("reshard: a state goes onto a multiple of its shards, with its idempot
     if (GENERATE(false, true)) {
         storage.snapshot_every_bytes = 500;
         storage.encrypts_copies = true;
-        storage.log.packing.encryption = std::make_shared<perdure::aes_gcm_encryption>(1, perdure::aes_gcm_encryption::key{});
+        storage.log.packing.encryption =
+            std::make_shared<perdure::aes_gcm_encryption>(1, perdure::aes_gcm_encryption::key{});
     }
     auto const first = back_up_two_charges<divisible>(2, storage);
     meter_cluster f(6, 2);
@@ -303,8 +312,10 @@ TEST_CASE("reshard: the backup of a durable state or of a group is one shard")
         p->state.async_open([&](error_code ec, auto const&) { is_open = !ec; });
         old.await([&is_open] { return is_open; });
         REQUIRE(!old.error_of(p->copy->async_open()));
-        charge(old, [p](auto const&) -> Kept& { return p->state; }, "a", 1);
-        charge(old, [p](auto const&) -> Kept& { return p->state; }, "b", 2);
+        charge(
+            old, [p](auto const&) -> Kept& { return p->state; }, "a", 1);
+        charge(
+            old, [p](auto const&) -> Kept& { return p->state; }, "b", 2);
         old.machines.run_for(5s);
         old.machines.kill("old");
     };
@@ -372,8 +383,9 @@ struct bank_cluster : cluster<bank, order> {
     void deposit_once()
     {
         for (long n = 0; n != tenants; ++n)
-            REQUIRE(!run<std::uint64_t>((*this)[1][tenant(n)].async_execute_once(
-                                            tenant(n), order{.account = tenant(n), .about = {.cents = 100}}))
+            REQUIRE(!run<std::uint64_t>(
+                         (*this)[1][tenant(n)].async_execute_once(
+                             tenant(n), order{.account = tenant(n), .about = {.cents = 100}}))
                          .first);
     }
     /// Pays, and carries letters. Some arrive twice, because their acknowledgement is lost.
@@ -384,10 +396,13 @@ struct bank_cluster : cluster<bank, order> {
         auto const anybody = [&random] { return tenant(static_cast<long>(random() % tenants)); };
         for (int round = 0; round != rounds; ++round) {
             auto const payer = anybody();
-            letter const payment{.account = anybody(), .cents = 1 + static_cast<long>(random() % 97)};
+            letter const payment{.account = anybody(),
+                                 .cents = 1 + static_cast<long>(random() % 97)};
             REQUIRE(!give(payer, {order::pay, payer, payment}).first);
-            auto const from = shard_key::of_shard(static_cast<std::uint32_t>(random() % options.shards));
-            for (auto l : run<std::vector<letter>>((*this)[1][from].async_query(&bank::letters)).second) {
+            auto const from =
+                shard_key::of_shard(static_cast<std::uint32_t>(random() % options.shards));
+            for (auto l :
+                 run<std::vector<letter>>((*this)[1][from].async_query(&bank::letters)).second) {
                 auto const [ec, clock] = give(shard_key::of_shard(l.to), {order::receive, {}, l});
                 REQUIRE(!ec);
                 l.clock = clock;
@@ -439,7 +454,8 @@ TEST_CASE("reshard: a bank keeps its sum on any number of shards, although its b
     CHECK(f.sum(1) == bank_cluster::all_cents);
     long changed = 0, routed = 0;
     for (long n = 0; n != tenants; ++n) {
-        auto const cents = f.run<long>(f[1][tenant(n)].async_query(&bank::balance, tenant(n))).second;
+        auto const cents =
+            f.run<long>(f[1][tenant(n)].async_query(&bank::balance, tenant(n))).second;
         changed += cents != 100 ? 1 : 0;
         routed += cents;
     }

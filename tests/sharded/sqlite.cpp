@@ -130,7 +130,8 @@ TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and the
         alone.async_open([&opened](perdure::error_code ec, auto const&) { opened = ec; });
         none.await([&opened] { return !opened; });
         REQUIRE(!none.run(copy.async_open()).first);
-        visit_all(none, [&alone](auto const&) -> auto& { return alone; }, 1);
+        visit_all(
+            none, [&alone](auto const&) -> auto& { return alone; }, 1);
         REQUIRE(!none.run(copy.async_reach(alone.status().applied)).first);
     }
     int rounds = 1;
@@ -142,7 +143,8 @@ TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and the
         std::vector<std::unique_ptr<perdure::sharded_backup>> copies;
         nodes.before_opening = [&](cluster::node& node) {
             perdure::restore_shards(node, storage_in(source));
-            copies.push_back(std::make_unique<perdure::sharded_backup>(io, node, storage_in(target)));
+            copies.push_back(
+                std::make_unique<perdure::sharded_backup>(io, node, storage_in(target)));
         };
         for (perdure::member_id id = 1; id <= 3; ++id)
             nodes.start(id);
@@ -151,9 +153,10 @@ TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and the
         for (int round = 1; round <= rounds; ++round) // All but the last are repetitions.
             visit_all(nodes, shard_of, round);
         long all = 0;
-        for (auto const& shard :
-             nodes.run<std::vector<perdure::shard_result<long>>>(nodes[1].async_query_all(&visits::all))
-                 .second)
+        for (auto const& shard : nodes
+                                     .run<std::vector<perdure::shard_result<long>>>(
+                                         nodes[1].async_query_all(&visits::all))
+                                     .second)
             all += shard.value;
         CHECK(all == rounds * pages);
         auto const end = std::chrono::steady_clock::now() + std::chrono::seconds(3);

@@ -41,6 +41,7 @@ struct restore_point {
     bool accepts_lag = false;
     /// The backup's number of shards, for the restore_shards() that gets a node. With 0, the backup
     /// supplies it. Set it if the prefix has several backups, or one of a cluster of perdure 0.8.
+    /// Too high: the restore finds no backup, and fails. Too low: the same.
     std::uint32_t shards = 0;
 };
 

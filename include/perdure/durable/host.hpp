@@ -67,7 +67,7 @@ struct apply_info {
     /// may also repeat its last commands after the opening, so only `at` tells whether you have seen one.
     bool is_replay = false;
     std::uint8_t version =
-        1; ///< The version of `apply` that it was given for: see apply_version_of.
+        1;             ///< The version of `apply` that it was given for: see apply_version_of.
     shard_keys keys{}; ///< The state's shard. Outside a sharded state, it is shard 0 of 1.
 };
 

@@ -4,9 +4,6 @@
 #ifndef PERDURE_SHARDED_RESHARD_HPP
 #define PERDURE_SHARDED_RESHARD_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/backup/restore_options.hpp>
 #include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/shard_keys.hpp>
@@ -54,8 +51,12 @@ concept splitting_state = requires(State& s, shard_keys const& keys) { s.keep_sh
  */
 template <class State>
 concept messaging_state = requires(State& s, State const& old, shard_keys const& keys) {
-    { old.logical_clock() } -> std::convertible_to<std::uint64_t>;
-    { old.heard_clocks() } -> std::convertible_to<std::span<std::uint64_t const>>;
+    {
+        old.logical_clock()
+    } -> std::convertible_to<std::uint64_t>;
+    {
+        old.heard_clocks()
+    } -> std::convertible_to<std::span<std::uint64_t const>>;
     s.adopt(old, keys, keys);
     s.adopted(keys);
 };
@@ -83,7 +84,8 @@ shard_hooks shard_hooks_of()
         };
         h.adopt = [](any_state& s, any_state const& old, shard_keys const& old_keys,
                      shard_keys const& keys) {
-            static_cast<typed&>(s).value.adopt(static_cast<typed const&>(old).value, old_keys, keys);
+            static_cast<typed&>(s).value.adopt(static_cast<typed const&>(old).value, old_keys,
+                                               keys);
         };
         h.adopted = [](any_state& s, shard_keys const& keys) {
             static_cast<typed&>(s).value.adopted(keys);
@@ -129,8 +131,9 @@ restore_shards(basic_sharded<State, Command, World, Codec> const& node, Connect 
                restore_point to = {},
                std::function<void(std::uint32_t, restored_backup const&)> const& progress = {})
 {
-    static_assert(messaging_state<State> || !requires(State const& s) { s.heard_clocks(); },
-                  "a state with heard_clocks needs all members of messaging_state");
+    static_assert(
+        messaging_state<State> || !requires(State const& s) { s.heard_clocks(); },
+        "a state with heard_clocks needs all members of messaging_state");
     static_assert(!messaging_state<State> || !database_state<State>,
                   "a messaging_state must be in memory");
     using offline =
@@ -152,12 +155,10 @@ restore_shards(basic_sharded<State, Command, World, Codec> const& node, Connect 
             return r.split(), 0;
     };
     detail::share_builder const builder{splitting_state<State>, messaging_state<State>, build};
-    return detail::restore_node(engine.world(), options, detail::connector_of(std::ref(connect)), to,
-                                progress, &builder);
+    return detail::restore_node(engine.world(), options, detail::connector_of(std::ref(connect)),
+                                to, progress, &builder);
 }
 
 } // namespace perdure
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -71,7 +71,8 @@ public:
 private:
     changes own_;
     std::map<std::uint32_t, changes> heard_;
-    std::vector<std::uint64_t> newest_; ///< The last clocks in heard_, which add() compares quickly.
+    std::vector<std::uint64_t>
+        newest_; ///< The last clocks in heard_, which add() compares quickly.
     position last_ = 0;
 };
 

@@ -4,9 +4,6 @@
 #ifndef PERDURE_SHARDED_DETAIL_RESHARDER_HPP
 #define PERDURE_SHARDED_DETAIL_RESHARDER_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/bytes/hash.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/offline/offline_state.hpp>
@@ -224,9 +221,9 @@ private:
         return state;
     } catch (boost::system::system_error const& e) {
         std::string const what = e.what(); // It ends with the code's message, as the new one will.
-        throw boost::system::system_error(e.code(),
-                                          "replaying shard " + std::to_string(old) + " of the backup: " +
-                                              what.substr(0, what.rfind(": " + e.code().message())));
+        throw boost::system::system_error(
+            e.code(), "replaying shard " + std::to_string(old) + " of the backup: " +
+                          what.substr(0, what.rfind(": " + e.code().message())));
     }
 
     [[noreturn]] static void refuse_clocks(std::uint32_t old, char const* flaw)
@@ -289,7 +286,8 @@ private:
             throw;
         throw boost::system::system_error(
             e.code(), "the backup has no moment of all shards, because even the oldest state of "
-                      "shard " + std::to_string(old) +
+                      "shard " +
+                          std::to_string(old) +
                           " depends on commands that another shard's backup lacks");
     }
 
@@ -345,7 +343,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

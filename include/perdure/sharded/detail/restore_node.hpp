@@ -4,6 +4,9 @@
 #ifndef PERDURE_SHARDED_DETAIL_RESTORE_NODE_HPP
 #define PERDURE_SHARDED_DETAIL_RESTORE_NODE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/backup/detail/backup_notes.hpp>
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/error.hpp>
@@ -123,15 +126,16 @@ inline void check_resharding(old_backup const& old, std::uint32_t shards, restor
 {
     auto const refuse = [&](char const* why) {
         refuse_shards("restoring a backup of " + std::to_string(old.shards) +
-                      (old.shards == 1 ? " shard onto " : " shards onto ") + std::to_string(shards) +
-                      ": " + why);
+                      (old.shards == 1 ? " shard onto " : " shards onto ") +
+                      std::to_string(shards) + ": " + why);
     };
     if (!builder.adopts && shards % old.shards != 0)
         refuse("sharded_options::shards must be the backup's number, or a multiple of it");
     if (!builder.adopts && !builder.splits && shards != old.shards)
-        refuse("the state needs `void keep_shard(perdure::shard_keys const& keys)`, which drops the "
-               "data of each key for which `keys.contains(key)` is false. The program then calls "
-               "restore_shards(node, storage) of <perdure/sharded/reshard.hpp>");
+        refuse(
+            "the state needs `void keep_shard(perdure::shard_keys const& keys)`, which drops the "
+            "data of each key for which `keys.contains(key)` is false. The program then calls "
+            "restore_shards(node, storage) of <perdure/sharded/reshard.hpp>");
     if (to.continues_backup && (!old.is_cluster || shards != old.shards))
         refuse("other shards cannot continue that backup; give theirs a new prefix, and leave "
                "restore_point::continues_backup off");
@@ -168,7 +172,8 @@ restored_shards restore_node(World const& world, sharded_options const& options,
             node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
     check(ec, "restoring into " + options.directory);
     auto const remove_fetched = [&] {
-        node_directory::remove(files, found.path, node_directory::fetched_name, world.entropy(), ec);
+        node_directory::remove(files, found.path, node_directory::fetched_name, world.entropy(),
+                               ec);
         check(ec, "restoring into " + options.directory);
     };
     remove_fetched();
@@ -248,5 +253,7 @@ restored_shards restore_node(World const& world, sharded_options const& options,
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

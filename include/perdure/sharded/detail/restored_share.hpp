@@ -63,7 +63,8 @@ inline bool has_share(std::vector<group_number> const& share, std::span<std::byt
     std::ranges::sort(copies);
     if (mark.empty() && !share.empty())
         return copies == share;
-    return std::ranges::includes(copies, share) && std::ranges::equal(mark, encode_share(share, cut_in(mark)));
+    return std::ranges::includes(copies, share) &&
+           std::ranges::equal(mark, encode_share(share, cut_in(mark)));
 }
 
 } // namespace perdure::detail

@@ -246,11 +246,12 @@ private:
                                      "or copies; restore it with the program's options"));
         auto const cut = cut_in(found.restored_share);
         if (found.is_restored && !found.map && types().hears_other_shards && cut == 0)
-            return end(explained(errc::wrong_type,
-                                 "the directory " + options_.directory +
-                                     ", whose shards were restored one by one, which loses or "
-                                     "doubles their messages; call restore_shards(node, storage) of "
-                                     "<perdure/sharded/reshard.hpp> before async_open"));
+            return end(
+                explained(errc::wrong_type,
+                          "the directory " + options_.directory +
+                              ", whose shards were restored one by one, which loses or "
+                              "doubles their messages; call restore_shards(node, storage) of "
+                              "<perdure/sharded/reshard.hpp> before async_open"));
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;

@@ -55,9 +55,8 @@ inline std::uint64_t make_fingerprint(std::uint32_t scheme, std::span<std::byte 
 /// @param readers  see portable_oarchive::write_for
 /// @param always   gives the bytes of any other value too
 template <class T>
-std::optional<std::vector<std::byte>> sorted_bytes(T const& value,
-                                                   class_versions const* readers = nullptr,
-                                                   bool always = false)
+std::optional<std::vector<std::byte>>
+sorted_bytes(T const& value, class_versions const* readers = nullptr, bool always = false)
 {
     memory_sink sink;
     context_of(sink) = {.readers = readers, .sorts_unordered = true};

@@ -46,8 +46,9 @@ inline constexpr std::array<command_limit_text, 8> command_limit_texts{{
     {"queries", "the limit for queries: 256 MiB of them wait for this state; send fewer at a time"},
     {"calls", "the option bytes_waiting_max of this client or node: so many bytes of calls wait "
               "here; send less, or raise it"},
-    {"messages", "entity_options::waiting_max: so many messages or events wait for a destination of "
-                 "this command; see the problems, or raise it"},
+    {"messages",
+     "entity_options::waiting_max: so many messages or events wait for a destination of "
+     "this command; see the problems, or raise it"},
 }};
 
 /// errc::overloaded, with the name of the limit in its what().

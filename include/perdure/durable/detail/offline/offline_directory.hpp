@@ -4,9 +4,6 @@
 #ifndef PERDURE_DURABLE_DETAIL_OFFLINE_OFFLINE_DIRECTORY_HPP
 #define PERDURE_DURABLE_DETAIL_OFFLINE_OFFLINE_DIRECTORY_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/state_recovery.hpp>
@@ -51,9 +48,9 @@ public:
         error_code ec;
         auto stored = paths_.read_identity(files_, ec);
         check(ec, paths_.root());
-        if (auto const other = stored.manifest
-                                   ? other_owner(*stored.manifest, options_.log.type, class_of(types))
-                                   : "";
+        if (auto const other =
+                stored.manifest ? other_owner(*stored.manifest, options_.log.type, class_of(types))
+                                : "";
             !other.empty())
             check(errc::wrong_type, other);
         if (auto const moved = merge_commands(stored.commands, listed_commands(types));
@@ -144,7 +141,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,9 +4,6 @@
 #ifndef PERDURE_DURABLE_DETAIL_OFFLINE_OFFLINE_STATE_HPP
 #define PERDURE_DURABLE_DETAIL_OFFLINE_OFFLINE_STATE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/database/applied_database.hpp>
 #include <perdure/durable/detail/database/database_image.hpp>
@@ -147,7 +144,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
