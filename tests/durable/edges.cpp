@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
 

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/durable/detail/log/durable_log.hpp>

@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/commands/client_sessions.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>

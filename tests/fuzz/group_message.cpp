@@ -10,6 +10,7 @@
 #include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/replicated/detail/clients/client_message.hpp>
 #include <perdure/replicated/detail/consensus/log_record.hpp>

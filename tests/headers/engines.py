@@ -84,6 +84,13 @@ def wrong_includes(compiler: str) -> Iterator[str]:
     for header in sorted(engines & included(public, "REPLICATED_CONSENSUS_REPLICA_HPP")):
         yield f"a public header includes the engine {header}"
 
+    # GCC instantiates what their inline functions use in each file of a user, even from a precompiled header. The edge needs the
+    # first two, because it adapts the user's back end.
+    adapter = {"perdure/backup/detail/backup_storage.hpp", "perdure/backup/detail/history_name.hpp"}
+    for header in sorted(included(["perdure/sharded.hpp", "perdure/sharded/metrics.hpp"]) - adapter):
+        if re.search(r"/(backup/detail|consensus)/|/(shard_map|checked_options|common_forms)\.hpp", header):
+            yield f"sharded.hpp includes {header}, which only engines need"
+
     for part, macro in ("WORLD", "PERDURE_BODIES"), ("SNAPSHOT", "PERDURE_SNAPSHOT_BODIES"):
         for header in sorted({h for h in texts if f"#if {macro}" in texts[h]} - source_of(part)):
             yield f"{header} uses {macro}, so src.hpp must include it for PERDURE_COMPILE_PART_{part}"

@@ -12,6 +12,7 @@
 #include <perdure/sharded/detail/backup_pace.hpp>
 #include <perdure/sharded/detail/backup_survey.hpp>
 #include <perdure/sharded/detail/backup_sweeper.hpp>
+#include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/snapshot/object_backend.hpp>

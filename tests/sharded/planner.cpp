@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/sharded/detail/even_placement.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/shard_placement.hpp>
 #include <perdure/sharded/detail/shard_planner.hpp>

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TESTS_SUPPORT_DURABLE_WITH_HPP
 #define PERDURE_TESTS_SUPPORT_DURABLE_WITH_HPP
 
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>

@@ -6,6 +6,7 @@
 
 #include "checking.hpp"
 #include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/world/posix_files.hpp>
 

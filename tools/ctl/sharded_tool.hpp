@@ -9,6 +9,7 @@
 #include "session.hpp"
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_link.hpp>
 #include <perdure/sharded/detail/node_roll.hpp>
 #include <perdure/sharded/options.hpp>

@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <vector>
 
 namespace perdure {
 
@@ -27,8 +26,8 @@ auto const& engine_of_durable(auto const& state)
     return *Access::engine(state);
 }
 
-inline void collect_problems(metric_set& m, std::vector<health_problem> const& problems,
-                             std::string const& name)
+/// @param problems  a range of health_problem
+void collect_problems(metric_set& m, auto const& problems, std::string const& name)
 {
     for (std::uint8_t k = 0; !to_string(problem_kind{k}).empty(); ++k) {
         std::size_t count = 0;

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/memory_budget.hpp>

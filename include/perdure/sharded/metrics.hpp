@@ -72,18 +72,16 @@ void collect_node(metric_set& m, auto const& measured, std::string const& name)
             "Other copies that cannot read this program's newest commands.", measured.outdated, l);
 }
 
-} // namespace detail
+class sharded_engine;
 
-/// Adds the metrics of a node of a sharded state; see write_metrics. Their number does not grow with
-/// the shards.
-template <class... Parameters>
-void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
-                     std::string const& given)
+/// `Engine` is a sharded_engine. As a template, it costs nothing in a program without metrics.
+template <class Engine>
+void collect_sharded(metric_set& m, Engine& engine, std::string const& given)
 {
-    auto const& engine = *engine_of(node);
-    auto const name = detail::name_or_directory(given, engine.options().directory);
+    auto const name = name_or_directory(given, engine.options().directory);
     metric_set::labels const l{{"name", name}};
-    auto const s = node.status();
+    engine.start_own_calls(); // As basic_sharded::status does.
+    auto const s = engine.status();
     std::size_t leaderless = 0, lagging = 0;
     for (auto const& shard : s.shards) {
         leaderless += shard.leader == 0 || shard.stopped;
@@ -110,7 +108,7 @@ void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
             expires ? static_cast<double>(expires->time_since_epoch().count())
                     : std::numeric_limits<double>::infinity(),
             l);
-    detail::collect_node(m, engine.measurements(), name);
+    collect_node(m, engine.measurements(), name);
     for (auto const& n : s.nodes)
         if (n.id == s.self) {
             m.gauge("perdure_sharded_copies", "This node's copies.", n.copies, l);
@@ -127,14 +125,29 @@ void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
             return;
         auto const log = copy.host().metrics().log; // All copies share it.
         is_full = log.is_full;
-        detail::collect_log(m, log.counters, log.sync_times, name);
+        collect_log(m, log.counters, log.sync_times, name);
     });
     m.gauge("perdure_state_pending_commands", "Commands that wait to be applied.", pending, l);
     m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", clients, l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             has_failed_snapshot, l);
     m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", is_full, l);
-    detail::collect_problems(m, s.problems, name);
+    collect_problems(m, s.problems, name);
+}
+
+#if defined(PERDURE_SEPARATE_COMPILATION)
+extern template void collect_sharded(metric_set&, sharded_engine&, std::string const&);
+#endif
+
+} // namespace detail
+
+/// Adds the metrics of a node of a sharded state; see write_metrics. Their number does not grow with
+/// the shards.
+template <class... Parameters>
+void collect_metrics(metric_set& m, basic_sharded<Parameters...> const& node,
+                     std::string const& name)
+{
+    detail::collect_sharded(m, *engine_of(node), name);
 }
 
 } // namespace perdure

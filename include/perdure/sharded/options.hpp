@@ -7,7 +7,6 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/memory_budget.hpp>
-#include <perdure/replicated/options.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/replicated/replica_options.hpp>
 #include <perdure/sharded/node.hpp>

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
@@ -99,7 +100,7 @@ public:
 
     /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
-    basic_sharded(Source&& source, sharded_options options)
+    basic_sharded(Source&& source, sharded_options const& options)
         : engine_(detail::make_sharded_engine(
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
               detail::types_of<State, Command, Codec>()))
@@ -108,7 +109,7 @@ public:
 
     /// The same for states that `make` constructs: see state_factory.
     template <world_source<World> Source, state_factory<State> Factory>
-    basic_sharded(Source&& source, sharded_options options, Factory make)
+    basic_sharded(Source&& source, sharded_options const& options, Factory make)
         : engine_(detail::make_sharded_engine(
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
               detail::types_of<State, Command, Codec>(std::move(make))))
@@ -360,7 +361,7 @@ private:
             std::vector<shard_result<Result>> results;
             std::uint32_t missing;
         };
-        auto const all = std::make_shared<gathered>();
+        auto const all = detail::new_shared<gathered>();
         all->results.resize(all->missing = shards);
         q.is_wanted = [who] { return !who->empty(); };
         for (std::uint32_t n = 0; n != shards; ++n) {

@@ -89,6 +89,16 @@ public:
     /// The labels of one sample.
     using labels = std::vector<metric_label>;
 
+    /// Has no samples.
+    PERDURE_DECL metric_set();
+    /// @cond
+    metric_set(metric_set const&) = default;
+    metric_set(metric_set&&) = default;
+    metric_set& operator=(metric_set const&) = default;
+    metric_set& operator=(metric_set&&) = default;
+    PERDURE_DECL ~metric_set();
+    /// @endcond
+
     /** Adds a sample of a number that only grows. By convention, its name ends in `_total`.
      *
      *  @throws std::invalid_argument, without effect, if a name is malformed, two labels have one name, the metric has another type, or it
@@ -140,7 +150,7 @@ public:
     }
 
     /// Returns true the first time for each address. Objects that share something, such as a group, use it to add those metrics once.
-    bool first_time(void const* shared) { return seen_.insert(shared).second; }
+    PERDURE_DECL bool first_time(void const* shared);
 
     /// In version 0.0.4 of the text format, whatever the stream's flags and locale are.
     friend std::ostream& operator<<(std::ostream& out, metric_set const& m)
@@ -198,6 +208,14 @@ private:
 };
 
 #if PERDURE_BODIES
+
+PERDURE_DECL metric_set::metric_set() = default;
+PERDURE_DECL metric_set::~metric_set() = default;
+
+PERDURE_DECL bool metric_set::first_time(void const* shared)
+{
+    return seen_.insert(shared).second;
+}
 
 PERDURE_DECL void metric_set::histogram(std::string_view name, std::string_view help,
                                         std::vector<double> const& bounds,

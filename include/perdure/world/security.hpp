@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_SECURITY_HPP
 
 #include <perdure/config.hpp>
+#include <perdure/detail/new_shared.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -88,7 +89,7 @@ public:
 /// and heartbeats are then neither authenticated nor encrypted, and need no OpenSSL.
 inline std::shared_ptr<stream_security const> trusted_network()
 {
-    return std::make_shared<detail::network_trust>();
+    return detail::new_shared<detail::network_trust>();
 }
 
 } // namespace perdure

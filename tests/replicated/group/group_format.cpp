@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/replicated/detail/group/log/damaged_tail.hpp>
 #include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
 

@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/replicated/detail/group/versions/settings_negotiation.hpp>
 #include <perdure/replicated/replicated.hpp>

@@ -4,6 +4,7 @@
 #ifndef PERDURE_BACKUP_DETAIL_BACKUP_NAMES_HPP
 #define PERDURE_BACKUP_DETAIL_BACKUP_NAMES_HPP
 
+#include <perdure/backup/detail/history_name.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/wal/format.hpp>
 
@@ -28,16 +29,6 @@ inline constexpr std::string_view fork_owner_prefix = "owner-fork-";
 
 /// perdure 0.5 to 0.7 append it to the first history's owner once a newer history has begun.
 inline constexpr std::string_view ended_suffix = "-ended";
-inline constexpr std::string_view history_prefix = "history-";
-inline constexpr std::string_view history_suffix = ".object";
-
-/// The name in the storage for an object of a history.
-inline std::string in_history(std::uint32_t history, std::string const& name)
-{
-    return history == 1 ? name
-                        : std::string(history_prefix) + std::to_string(history) + '-' + name +
-                              std::string(history_suffix);
-}
 
 /// Splits a storage's objects into their histories, and undoes in_history().
 inline std::map<std::uint32_t, std::vector<stored_object>>

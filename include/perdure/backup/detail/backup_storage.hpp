@@ -7,7 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/history_name.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/directory_backend.hpp>

@@ -7,6 +7,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/later_attempt.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>

@@ -27,6 +27,18 @@
 
 namespace perdure::detail {
 
+/// Makes an initial state, with its named states.
+inline std::unique_ptr<any_state> new_states(durable_types const& types, state_use use)
+{
+    std::unique_ptr<any_state> all(types.new_state(use));
+    if (types.beside)
+        for (auto const& [name, t] : *types.beside) {
+            all->beside[name].reset(t.new_state(use));
+            all->beside[name]->host = all.get();
+        }
+    return all;
+}
+
 /* A durable state as its snapshots hold it:
  *
  *     u16 version of the state's type | history | sessions | u8 form | the state | u64 complete | sessions

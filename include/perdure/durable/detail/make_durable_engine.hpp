@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_MAKE_DURABLE_ENGINE_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>

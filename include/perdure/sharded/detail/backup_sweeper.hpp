@@ -12,6 +12,7 @@
 #include <perdure/sharded/detail/backup_index.hpp>
 #include <perdure/sharded/detail/backup_journal.hpp>
 #include <perdure/sharded/detail/backup_overlay.hpp>
+#include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/world/detail/driver.hpp>

@@ -6,7 +6,7 @@
 
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/replicated/options.hpp>
-#include <perdure/sharded/detail/node_request.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/options.hpp>
 
@@ -37,6 +37,13 @@ inline std::string name_within(sharded_options const& o, std::string const& name
 inline std::string name_of_group(group_number n)
 {
     return n == map_group ? "map-group" : "shard-" + std::to_string(n);
+}
+
+/// Names a shard's storage in a backup. It has the number of shards, so that a restore with another
+/// number finds nothing.
+inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
+{
+    return name_of_group(shard) + "-of-" + std::to_string(shards) + '/';
 }
 
 /// @throws std::invalid_argument that names field, value and rule.

@@ -6,7 +6,7 @@
 
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/health.hpp>
-#include <perdure/sharded/detail/node_request.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/status.hpp>
 

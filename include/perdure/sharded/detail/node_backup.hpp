@@ -17,6 +17,7 @@
 #include <perdure/sharded/detail/backup_journal_writer.hpp>
 #include <perdure/sharded/detail/backup_pace.hpp>
 #include <perdure/sharded/detail/backup_sweeper.hpp>
+#include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/time.hpp>

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/error.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/world/detail/any_files.hpp>

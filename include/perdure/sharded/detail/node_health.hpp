@@ -10,9 +10,9 @@
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_copies.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
-#include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/options.hpp>
 #include <perdure/world/security.hpp>

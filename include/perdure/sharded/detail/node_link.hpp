@@ -16,6 +16,7 @@
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/map_facts.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/node_request.hpp>

@@ -6,7 +6,6 @@
 
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/error.hpp>
-#include <perdure/sharded/detail/shard_map.hpp>
 
 #include <array>
 #include <chrono>
@@ -39,7 +38,7 @@ struct call_counts {
 /// What a node exports besides its status.
 struct node_measurements {
     struct copy {
-        group_number shard = 0;
+        std::uint32_t shard = 0;
         double entries_per_second = 0;
         std::uint64_t bytes = 0; ///< Of its encoded state, as of its newest snapshot.
     };

@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/fields.hpp>
-#include <perdure/sharded/detail/node_request.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/roll_message.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 

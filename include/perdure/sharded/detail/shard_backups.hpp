@@ -7,7 +7,6 @@
 #include <perdure/backup/backup_options.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/backup/restore_options.hpp>
-#include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/options.hpp>
 
@@ -38,12 +37,6 @@ using restore_progress = std::function<void(std::uint32_t, restored_backup const
 template <class World>
 restored_shards restore_node(World const&, sharded_options const&, shard_connector const&,
                              restore_point const&, restore_progress const&);
-
-/// It has the number of shards, so that a restore with another number finds nothing.
-inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
-{
-    return name_of_group(shard) + "-of-" + std::to_string(shards) + '/';
-}
 
 /// The engine of basic_sharded_backup.
 class shard_backups : public copy_observer {

@@ -11,8 +11,8 @@
 #include <perdure/placement/cluster_node.hpp>
 #include <perdure/placement/placement_map.hpp>
 #include <perdure/sharded/detail/even_placement.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
-#include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/sharded/options.hpp>
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/sharded/detail/map_facts.hpp>
 #include <perdure/sharded/detail/move_pace.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_reports.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>

@@ -107,9 +107,10 @@ public:
     virtual void for_each_copy(std::function<void(state_engine const&)> const& f) const = 0;
 };
 
-/// Takes the options. @throws std::invalid_argument naming field, value and rule.
+/// Copies the options, so that the caller need not compile that.
+/// @throws std::invalid_argument naming field, value and rule.
 template <class World>
-std::shared_ptr<sharded_engine> make_sharded_engine(World const&, sharded_options&,
+std::shared_ptr<sharded_engine> make_sharded_engine(World const&, sharded_options const&,
                                                     durable_types const&);
 
 } // namespace perdure::detail

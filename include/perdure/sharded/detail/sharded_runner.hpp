@@ -23,6 +23,7 @@
 #include <perdure/sharded/detail/map_keeper.hpp>
 #include <perdure/sharded/detail/map_status.hpp>
 #include <perdure/sharded/detail/node_admission.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_copies.hpp>
 #include <perdure/sharded/detail/node_directory.hpp>
 #include <perdure/sharded/detail/node_health.hpp>
@@ -779,11 +780,11 @@ private:
 };
 
 template <class World>
-std::shared_ptr<sharded_engine> make_sharded_engine(World const& world, sharded_options& options,
-                                                    durable_types const& types)
+std::shared_ptr<sharded_engine>
+make_sharded_engine(World const& world, sharded_options const& options, durable_types const& types)
 {
     validate(options);
-    auto const made = new_shared<sharded_runner<World>>(world, std::move(options), types);
+    auto const made = new_shared<sharded_runner<World>>(world, options, types);
     made->begin(types);
     return made;
 }

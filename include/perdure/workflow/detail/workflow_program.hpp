@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_PROGRAM_HPP
 
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/error.hpp>
 #include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>

@@ -84,18 +84,25 @@ private:
 };
 
 /// Like asio::post, for a function without associated executor or allocator.
-inline void run_on(asio::any_io_executor const& executor, plain_function f)
+PERDURE_DECL void run_on(asio::any_io_executor const&, plain_function);
+/// The same for asio::dispatch.
+PERDURE_DECL void dispatch_to(asio::any_io_executor const&, plain_function);
+
+#if PERDURE_BODIES
+
+PERDURE_DECL void run_on(asio::any_io_executor const& executor, plain_function f)
 {
     asio::prefer(asio::require(executor, asio::execution::blocking.never),
                  asio::execution::relationship.fork)
         .execute(std::move(f));
 }
 
-/// The same for asio::dispatch.
-inline void dispatch_to(asio::any_io_executor const& executor, plain_function f)
+PERDURE_DECL void dispatch_to(asio::any_io_executor const& executor, plain_function f)
 {
     asio::prefer(executor, asio::execution::blocking.possibly).execute(std::move(f));
 }
+
+#endif
 
 } // namespace perdure::detail
 

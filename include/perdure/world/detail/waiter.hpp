@@ -168,22 +168,9 @@ public:
         : context_attachment(asio::query(e, asio::execution::context)), executor(std::move(e))
     {
     }
+    PERDURE_DECL static std::shared_ptr<waiting_state> make(asio::any_io_executor);
 
-    static void cancel(std::weak_ptr<waiting_state> const& weak, std::uint64_t number)
-    {
-        auto const found = weak.lock();
-        if (!found || !found->attached())
-            return;
-        dispatch_to(found->executor, [weak, number] {
-            auto const s = weak.lock();
-            waiting_operation* const w = s ? s->waiters.find(number) : nullptr;
-            if (!w)
-                return;
-            s->waiters.remove(*w);
-            w->abort();
-            post_waiter(*w);
-        });
-    }
+    PERDURE_DECL static void cancel(std::weak_ptr<waiting_state> const&, std::uint64_t number);
 
     void post(waiting_list done) const
     {
@@ -224,6 +211,31 @@ private:
         destroy_waiters(std::move(abandoned));
     }
 };
+
+#if PERDURE_BODIES
+
+PERDURE_DECL std::shared_ptr<waiting_state> waiting_state::make(asio::any_io_executor e)
+{
+    return std::make_shared<waiting_state>(std::move(e));
+}
+
+PERDURE_DECL void waiting_state::cancel(std::weak_ptr<waiting_state> const& weak, std::uint64_t number)
+{
+    auto const found = weak.lock();
+    if (!found || !found->attached())
+        return;
+    dispatch_to(found->executor, [weak, number] {
+        auto const s = weak.lock();
+        waiting_operation* const w = s ? s->waiters.find(number) : nullptr;
+        if (!w)
+            return;
+        s->waiters.remove(*w);
+        w->abort();
+        post_waiter(*w);
+    });
+}
+
+#endif
 
 /// With what a driver knows of it, and its result.
 template <class Data, class... Results>

@@ -8,6 +8,7 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/replicated/detail/group/versions/group_classes.hpp>

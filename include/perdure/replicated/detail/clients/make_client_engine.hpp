@@ -18,6 +18,7 @@
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/client_options.hpp>

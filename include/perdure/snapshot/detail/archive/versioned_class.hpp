@@ -4,12 +4,14 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_VERSIONED_CLASS_HPP
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_VERSIONED_CLASS_HPP
 
+#include <perdure/config.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 
 #include <boost/config.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <typeinfo>
 
@@ -44,6 +46,30 @@ struct versioned_class {
 
     BOOST_SYMBOL_VISIBLE static inline constinit versioned_class* newest = nullptr;
 };
+
+/// The versions of all classes in that list, and of their fields.
+PERDURE_DECL class_versions noted_versions();
+
+#if PERDURE_SNAPSHOT_BODIES
+
+PERDURE_DECL class_versions noted_versions()
+{
+    class_versions all;
+    // Classes in unnamed namespaces of several files may share a name.
+    for (auto const* c = versioned_class::newest; c; c = c->next) {
+        auto const same = std::find_if(all.begin(), all.end(),
+                                       [c](class_version const& o) { return o.name == c->name; });
+        if (same == all.end())
+            all.push_back({c->name, c->version});
+        else
+            same->version = (std::max)(same->version, c->version);
+        if (c->add_fields)
+            c->add_fields(all);
+    }
+    return all;
+}
+
+#endif
 
 template <class T>
 inline constexpr versioned_class::field_lister field_lister_of = nullptr;

@@ -9,6 +9,7 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/protocol_level.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/replicated/detail/group/versions/group_classes.hpp>

@@ -7,6 +7,7 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/durable/detail/commands/client_sessions.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>

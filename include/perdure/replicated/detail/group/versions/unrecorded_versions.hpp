@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/common_forms.hpp>
 #include <perdure/replicated/detail/group/versions/group_settings.hpp>
 
 #include <algorithm>
