@@ -65,7 +65,7 @@ need_clang() {
 
 # Sets $newest_etcd, the path of the newest etcd. It is built from its Go module, because conda-forge's is older than Debian's.
 need_newest_etcd() {
-    local version=v3.7.4 module=go.etcd.io/etcd/server/v3
+    local version=v3.7.5 module=go.etcd.io/etcd/server/v3
     newest_etcd=$toolchains/etcd-$version/etcd
     if [[ -x $newest_etcd ]]; then return; fi
     need_go
