@@ -5,6 +5,7 @@
 #define PERDURE_SHARDED_DETAIL_RESHARDER_HPP
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/durable/detail/checked_options.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/offline/offline_state.hpp>
 #include <perdure/durable/shard_keys.hpp>
