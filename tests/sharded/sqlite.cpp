@@ -10,9 +10,12 @@
 #include <perdure/secret.hpp>
 #include <perdure/sharded/reshard.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -132,7 +135,7 @@ TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and the
         REQUIRE(!none.run(copy.async_open()).first);
         visit_all(
             none, [&alone](auto const&) -> auto& { return alone; }, 1);
-        REQUIRE(!none.run(copy.async_reach(alone.status().applied)).first);
+        REQUIRE(!none.run(copy.async_reach(alone.applied())).first);
     }
     int rounds = 1;
     std::string source = "/1/";
@@ -162,7 +165,9 @@ TEST_CASE("sharded: a SQLite state grows from one machine to two shards, and the
         auto const end = std::chrono::steady_clock::now() + std::chrono::seconds(3);
         nodes.await([&] {
             return std::chrono::steady_clock::now() > end &&
-                   nodes[1].status().backup_age == std::chrono::seconds(0);
+                   std::ranges::all_of(std::array{1U, 2U, 3U}, [&nodes](auto id) {
+                       return nodes[id].status().backup_age == std::chrono::seconds(0);
+                   });
         });
         source = target;
     }

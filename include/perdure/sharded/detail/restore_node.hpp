@@ -36,8 +36,8 @@ namespace perdure::detail {
 inline std::string restoring_text(std::uint32_t shard, std::uint32_t shards)
 {
     return "restoring " + backup_name(shard, shards) +
-           ", whose name must have the backup's number of shards; to change that, or to shard a "
-           "durable state or a group, see docs/sharded.md#change-the-number-of-shards";
+           ", whose name must have the backup's number of shards; to restore onto another, name it "
+           "with restore_point::shards, and see docs/sharded.md#change-the-number-of-shards";
 }
 
 /// @param flaw  completes "the backup of shard 3"
