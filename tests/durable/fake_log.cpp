@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/durable.hpp>
+#include <perdure/sharded/detail/shard_threads.hpp>
 #include <perdure/simulation/cluster.hpp>
 
 #include <boost/asio/error.hpp>
@@ -17,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,7 +33,13 @@ using bytes = std::vector<std::byte>;
 
 struct total {
     long value = 0;
-    long apply(long by) { return value += by; }
+    long apply(long by)
+    {
+        value += by;
+        if (by < 0)
+            throw std::domain_error("after a change");
+        return value;
+    }
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
@@ -145,7 +153,7 @@ struct state_on_fake_log {
         machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
     }
 
-    void open()
+    void open(bool has_thread = false)
     {
         auto const world = detail::erase(machines.world_of("a"));
         auto options = detail::checked(durable_options{.directory = "total"});
@@ -158,9 +166,12 @@ struct state_on_fake_log {
                 detail::make_snapshot_engine(world, o.directory + "/snapshots", o.snapshots),
                 codec);
         };
-        state.emplace(detail::durable_access::around<state_type>(
+        auto const engine =
             detail::make_state_engine(world, options, codec, std::make_shared<fake_log>(world, log),
-                                      snapshots, trials, nullptr)));
+                                      snapshots, trials, nullptr);
+        if (has_thread)
+            detail::shard_threads(world, 1).take(engine->host());
+        state.emplace(detail::durable_access::around<state_type>(engine));
         state->async_open([this](error_code ec, durable_report const&) { opened = ec; });
         pass();
     }
@@ -175,6 +186,15 @@ struct state_on_fake_log {
         detail::decided_command const c{at, log.records.at(at - 1), is_own, ec};
         CHECK(!log.owner->decided({&c, 1}));
         pass();
+    }
+    /// As a member does with the snapshot that it has fetched.
+    void install(position at, long value) const
+    {
+        detail::durable_image image;
+        image.loaded = detail::new_states(
+            detail::types_of<total, long, archive_command_codec<long>>(), image.use);
+        dynamic_cast<detail::typed_state<total>&>(*image.loaded).value.value = value;
+        static_cast<detail::member_state&>(*log.owner).install(std::move(image), at);
     }
     void pass() { machines.run_for(1s); }
 
@@ -230,6 +250,27 @@ TEST_CASE("the state engine continues from a snapshot, and returns its metadata 
     s.open();
     CHECK(s.log.metadata == bytes{std::byte{7}});
     CHECK(s.state->state().value == 21);
+}
+
+TEST_CASE("a fetched snapshot replaces a command that throws, even if that waits for its thread")
+{
+    bool const has_thread = GENERATE(false, true);
+    CAPTURE(has_thread);
+    state_on_fake_log s;
+    s.open(has_thread);
+    s.add(-1);
+    s.add(20);
+    auto const throws = s.log.records.at(0), adds = s.log.records.at(1);
+
+    // The skip is among the entries that the snapshot replaces, so it never arrives.
+    std::vector<detail::decided_command> const before{{1, throws, true}, {2, adds, true}};
+    CHECK(!s.log.owner->decided(before));
+    s.install(9, 300);
+    detail::decided_command const after{10, adds};
+    CHECK(!s.log.owner->decided({&after, 1}));
+    s.pass();
+    REQUIRE(s.answers == decltype(s.answers){{errc::timed_out, 0}, {errc::timed_out, 0}});
+    CHECK(s.state->state().value == 320);
 }
 
 TEST_CASE("the state engine takes no further step of an opening that fails or is destroyed")

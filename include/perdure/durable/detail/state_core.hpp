@@ -244,13 +244,16 @@ public:
 
     void on_skip_committed() noexcept { passes_barriers_ = false; }
 
-    /// A snapshot follows, which has the commands in the inbox. Their callers get `why`.
-    void drop_held(error_code const& why)
+    /// A snapshot follows, which has the commands in the inbox. While the state is damaged they are
+    /// dropped, and their callers get `why`.
+    void supersede_inbox(error_code const& why)
     {
         for (auto& in : inbox_)
             in.dropped_by = why;
-        is_held_ = false;
     }
+    bool holds_superseded() const noexcept { return is_held_ && inbox_.front().dropped_by; }
+    /// Lets the inbox reach that snapshot.
+    void drop_held() noexcept { is_held_ = false; }
 
     /// The state is rebuilt or replaced, or has stopped.
     void release_held() noexcept { is_held_ = is_damaged_ = passes_barriers_ = false; }

@@ -670,7 +670,10 @@ private:
         replay_base const fetched{image.fetched_id, at + 1};
         parts_.storage->install(std::move(image), at,
                                 [this, fetched] { saver_.state_replaced(fetched); });
-        when_applied([this](error_code) { --installations_; });
+        when_applied([this](error_code) {
+            --installations_;
+            skipper_.end_if_replaced();
+        });
     }
     saving_status saving() const override
     {

@@ -225,16 +225,19 @@ public:
         late_.reset();
     }
 
-    /// Another member's snapshot will replace the state, so it needs no rebuild.
+    /// Another member's snapshot will replace the state, so it needs no rebuild. That also holds if
+    /// a command in the inbox throws later, because the log will never deliver its skip.
     void on_installing()
     {
-        if (!is_active())
-            return;
-        cancel();
-        phase_ = phase::replacing;
-        parts_.awaited_skip.reset();
-        parts_.state.distrust(); // Until the snapshot is loaded, even if it was rebuilt.
-        core_.drop_held(errc::timed_out);
+        core_.supersede_inbox(errc::timed_out);
+        if (is_active())
+            await_snapshot();
+    }
+    /// Call it before the next command, which may throw too. Returns true if a replacement has ended.
+    bool end_if_replaced()
+    {
+        return phase_ == phase::replacing && !parts_.state.broken() && parts_.state.whole() &&
+               end();
     }
 
     /// Call it at the end of each step. Returns true if the core has new work.
@@ -242,8 +245,12 @@ public:
     {
         if (core_.halted())
             return end();
+        if (core_.holds_superseded()) {
+            await_snapshot();
+            return true;
+        }
         if (phase_ == phase::replacing)
-            return !parts_.state.broken() && parts_.state.whole() && end();
+            return end_if_replaced();
         if (phase_ == phase::deciding && parts_.state.will_skip(held_)) {
             phase_ = phase::skipped;
             core_.on_skip_committed();
@@ -317,6 +324,15 @@ private:
         since_ = retry_at_ = world_.now();
         parts_.gate->shut();
         runner_.saver_.cancel_replay();
+    }
+
+    void await_snapshot()
+    {
+        cancel();
+        phase_ = phase::replacing;
+        parts_.awaited_skip.reset();
+        parts_.state.distrust(); // Until the snapshot is loaded, even if it was rebuilt.
+        core_.drop_held();
     }
 
     error_code propose(step what, position at)
