@@ -118,6 +118,7 @@ private:
         archive_reader::detach();
         versions_.clear();
         sliced_containers_.clear();
+        is_canonical_ = true;
         return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
     }
     using archive_reader::attach;
@@ -454,6 +455,8 @@ private:
                     refuse_lost_order<S>();
             return at;
         };
+        if constexpr (requires { typename S::hasher; })
+            is_canonical_ = false;
         if constexpr (detail::hashed<S>) // That reserves only the buckets.
             v.reserve(reservable<std::uint64_t>(n));
         for (std::size_t i = 0; i < n; ++i) {
@@ -658,6 +661,7 @@ private:
         auto const version = get_number<std::uint32_t>();
         if (version > newest)
             refuse_version(name, version, newest);
+        is_canonical_ = is_canonical_ && version == newest;
         if (held_ != nullptr)
             held_->on_read(name, version);
         return version;
@@ -727,6 +731,8 @@ private:
     BOOST_FORCEINLINE void get_members(T& v, unsigned version)
     {
         remember(v);
+        if constexpr (detail::has_own_bytes<T> || requires { typename T::hasher; })
+            is_canonical_ = false;
         if constexpr (detail::has_own_bytes<T>)
             get_own_bytes(v, version);
         else if constexpr (detail::bare_table<T, portable_iarchive>)
@@ -961,6 +967,8 @@ private:
 
     archive_limits limits_;
     bool has_helpers_ = false;
+    // So far, this program would have written these bytes: no class is older, has its own format or is a hash table.
+    bool is_canonical_ = true;
     bool holds_command_ = false; // see detail::has_schema
     detail::held_versions* held_ = nullptr;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception

@@ -52,6 +52,7 @@ public:
         *ar >> value;
         if (ar->remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over after the value");
+        was_canonical = ar->is_canonical_;
         if (ar->detach())
             in_ = std::move(ar);
     } catch (boost::system::system_error const& e) {
@@ -61,6 +62,7 @@ public:
     }
 
     held_versions* held = nullptr; ///< It hears of the versions that decode() reads.
+    bool was_canonical = false;    ///< This program would write the bytes of the last decode().
     std::string refusal;           ///< For people: decode() sets it if a command is too new.
 
 private:

@@ -47,7 +47,7 @@ namespace perdure::detail {
 /* A member's side of its clients: see basic_replicated_client.
  *
  * It decodes a command with the member's own program, and executes it like a local one. So the log
- * never contains a client's bytes.
+ * gets only bytes that this program has read, and only in the versions that the group writes.
  *
  * Invariants:
  * 1. A client is in `unsent_` only while refusals wait for it, at most unsent_max.
