@@ -5,6 +5,7 @@
 #include "support/hex.hpp"
 #include "support/simulated_group.hpp"
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/waiting_calls.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/detail/clients/client_calls.hpp>
 #include <perdure/replicated/detail/clients/client_message.hpp>
@@ -19,6 +20,7 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
@@ -96,6 +98,29 @@ struct sink {
     int count = 0;
     int apply(document const&) { return ++count; }
     void serialize(auto& archive, unsigned) { archive& count; }
+};
+
+/// Counts the encodings of all processes.
+template <unsigned Version>
+struct counted_note {
+    static inline int saves = 0;
+    std::string text{};
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        saves += Archive::is_saving::value ? 1 : 0;
+        archive& text;
+    }
+};
+struct note_lengths {
+    static constexpr bool exactly_once = true;
+    std::uint64_t sum = 0;
+    template <unsigned Version>
+    std::uint64_t apply(counted_note<Version> const& note)
+    {
+        return sum += note.text.size();
+    }
+    void serialize(auto& archive, unsigned) { archive& sum; }
 };
 
 /// Its second version has a mistake: it writes the bytes of the first one, and cannot read them.
@@ -201,6 +226,8 @@ std::pair<error_code, std::uint64_t> result(std::uint64_t n)
 }
 
 } // namespace
+
+BOOST_CLASS_VERSION(counted_note<1>, 1)
 
 TEST_CASE("client: commands, keys and queries reach the state that it names", "[replicated][sim]")
 {
@@ -971,6 +998,31 @@ TEST_CASE("client: a full send queue does not multiply the encoding", "[replicat
     CHECK(encodings <= 60); // One of each measures it, and one finds the queue full.
 }
 
+TEST_CASE("client: a member encodes a command again only if it has an older class",
+          "[replicated][sim]")
+{
+    using note = counted_note<1>;
+    simulated_group<> g(1);
+    g.install(1, [](simulation::world const& w, replicated_options const& o) {
+        auto const m =
+            std::make_shared<basic_replicated<note_lengths, note, simulation::world>>(w, o);
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    g.add_idle_machine("client");
+    g.machines.run_for(2s);
+    auto const saves_for = [&](auto command) {
+        basic_replicated_client<note_lengths, decltype(command), simulation::world> c(
+            g.machines.world_of("client"), {.members = g.listed});
+        auto const before = g.wait_for<std::uint64_t>(c.async_execute(command), 1min).second;
+        note::saves = 0;
+        CHECK(g.wait_for<std::uint64_t>(c.async_execute(command), 1min) == result(before + 3));
+        return note::saves;
+    };
+    CHECK(saves_for(note{"new"}) == 1);            // By the client.
+    CHECK(saves_for(counted_note<0>{"old"}) == 1); // By the member.
+}
+
 TEST_CASE("client: a member reads a command back if it logs it in another version",
           "[replicated][sim]")
 {
@@ -1144,6 +1196,50 @@ TEST_CASE("client: it repeats its hello until a member welcomes it", "[replicate
     REQUIRE(!stand_in.try_send(9, welcome));
     CHECK(receives(message::kind::query));
     CHECK_FALSE(receives(message::kind::hello));
+}
+
+TEST_CASE("client: among thousands of late shards, each repeats its messages rarely",
+          "[replicated][sim]")
+{
+    namespace message = perdure::detail::client_message;
+    using perdure::detail::waiting_calls;
+    auto const shards = GENERATE(std::size_t{64}, std::size_t{8192});
+    CAPTURE(shards);
+    auto const limit = std::make_shared<waiting_calls>(std::size_t{256} << 20);
+    limit->divide(shards);
+    std::vector<waiting_calls::ticket> other_calls;
+    for (std::size_t n = 1; n != shards; ++n)
+        other_calls.push_back(limit->admit(0, n));
+
+    simulation::cluster machines(1);
+    for (auto const* const name : {"member", "client"})
+        machines.add(name, [](simulation::world const&) { return std::make_shared<int>(); });
+    machines.run_for(1ms);
+    std::string const at = machines.address("member").to_string() + ":7000";
+    basic_peer_link<simulation::world> stand_in(
+        machines.world_of("member"),
+        {.self = 1, .listen = at, .cluster = "books", .welcomes_strangers = true});
+    stand_in.open();
+    struct shard_client : client {
+        using client::client, client::engine;
+    };
+    shard_client c(machines.world_of("client"), {.members = {{1, at}}, .group = "books", .id = 9});
+    c.engine()->share_limit(limit, 0); // As a shard_router does.
+    c.async_query (&ledger::size)([](error_code, std::uint64_t) {});
+
+    auto const received_in_3s = [&](message::kind what) {
+        machines.run_for(3010ms);
+        int count = 0;
+        for (peer_message m; stand_in.try_receive(m);)
+            count += m.bytes.front() == static_cast<std::byte>(what) ? 1 : 0;
+        return count;
+    };
+    CHECK(received_in_3s(message::kind::hello) == (shards == 64 ? 13 : 2));
+    REQUIRE(!stand_in.try_send(9, message::encode(message::welcome{1, {{1, at}}, {}, {7, 1}})));
+    CHECK(received_in_3s(message::kind::probe) == (shards == 64 ? 25 : 3));
+    other_calls.clear();
+    machines.run_for(1s);
+    CHECK(received_in_3s(message::kind::probe) > 15);
 }
 
 TEST_CASE("client: commands that never learn the group's settings end without effect",

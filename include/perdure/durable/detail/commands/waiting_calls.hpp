@@ -45,6 +45,7 @@ public:
                 return;
             owner_->by_shard_[shard_] -= bytes_;
             owner_->total_ -= bytes_;
+            owner_->busy_shards_ -= owner_->by_shard_[shard_] == 0 ? 1U : 0U;
         }
 
         explicit operator bool() const noexcept { return owner_ != nullptr; }
@@ -70,10 +71,14 @@ public:
         t.owner_ = shared_from_this();
         t.shard_ = shard;
         t.bytes_ = bytes;
+        busy_shards_ += by_shard_[shard] == 0 ? 1U : 0U;
         by_shard_[shard] += bytes;
         total_ += bytes;
         return t;
     }
+
+    /// The number of shards for which a call waits.
+    std::size_t busy_shards() const noexcept { return busy_shards_; }
 
 private:
     bool has_room(std::size_t own, std::size_t bytes) const noexcept
@@ -87,7 +92,7 @@ private:
                total_ + bytes + (own + bytes) / 2 <= limit_ - reserved;
     }
 
-    std::size_t limit_, total_ = 0;
+    std::size_t limit_, total_ = 0, busy_shards_ = 0;
     std::vector<std::size_t> by_shard_ = {0};
 };
 

@@ -67,6 +67,9 @@ public:
     {
     }
 
+    /// Replaces replicated_client_options::ask_another_after, for later attempts.
+    void set_hedge_delay(std::chrono::nanoseconds delay) { hedge_delay_ = delay; }
+
     /// Queues a call, and returns its number.
     std::uint64_t add(kind what, time_point now)
     {

@@ -82,6 +82,7 @@ public:
           calls_(options, world_.entropy()),
           limit_(new_shared<waiting_calls>(options.bytes_waiting_max)),
           patience_(options.patience),
+          ask_another_after_(options.ask_another_after),
           probes_(options.ask_another_after, options.hedges),
           peers_(connect(options)),
           alarm_(world),
@@ -204,6 +205,9 @@ private:
     static constexpr std::size_t kept_record_max = 256;
     /// A waiter_queue does not report cancellations, so the client looks this often.
     static constexpr std::chrono::milliseconds sweep_interval{100};
+    static constexpr std::chrono::milliseconds hello_interval{250};
+    /// See slowdown().
+    static constexpr std::size_t shards_at_full_pace = 256;
     /// A connection that is silent for longer has failed. While it lasts, new calls wait for it too.
     static constexpr std::chrono::nanoseconds starvation_max = std::chrono::seconds(10);
     /// Shared connections do not report that a send queue has drained.
@@ -248,6 +252,20 @@ private:
         return r.counted ? error_code() : overloaded_by(command_limit::waiting_calls);
     }
 
+    /* The factor by which all that this client repeats becomes rarer. A process has a client for each
+     * shard, and all their calls are late together, as in a restart. At their full pace, the hellos,
+     * probes and timers of thousands would take the time that the members need for their elections.
+     * A call still leaves a silent member within half its timeout.
+     */
+    std::int64_t slowdown() const
+    {
+        auto const crowd = static_cast<std::int64_t>(limit_->busy_shards() / shards_at_full_pace);
+        return crowd == 0
+                   ? 1
+                   : std::clamp<std::int64_t>(patience_ / 2 / ask_another_after_, 1, crowd + 1);
+    }
+    void schedule_sweep(time_point now) { next_sweep_ = after(now, slowdown() * sweep_interval); }
+
     /// @returns the call's number.
     std::uint64_t add(client_calls::kind what, request r)
     {
@@ -263,6 +281,9 @@ private:
     void step(bool only_new = false)
     {
         auto const now = world_.now();
+        auto const silence_max = slowdown() * ask_another_after_;
+        calls_.set_hedge_delay(silence_max);
+        probes_.set_silence_max(silence_max);
         if (group_.choose(now)) {
             only_new = false;
             peers_->set_identity(group_.chosen());
@@ -323,7 +344,7 @@ private:
             if (r.asked.empty() && !is_in_burst)
                 continue;
             if (is_in_burst || r.is_wanted()) {
-                next_sweep_ = after(now, sweep_interval);
+                schedule_sweep(now);
                 for (auto const member : calls_.computing(number, probes_))
                     peers_->tolerate_silence(
                         member, is_in_burst ? (std::min)(patience_, starvation_max) : patience_);
@@ -357,7 +378,7 @@ private:
         if (!ec)
             r.asked.push_back(to);
         if (!next_sweep_)
-            next_sweep_ = after(world_.now(), sweep_interval);
+            schedule_sweep(world_.now());
         return ec;
     }
     error_code send(std::uint64_t number, member_id to,
@@ -373,30 +394,34 @@ private:
         if (full_until_.contains(to)) // Encoding all waiting commands again would occupy the loop.
             return errc::overloaded;
         error_code ec;
-        auto const record = record_for(reader, r, session ? session : r.from, ec);
+        auto const [front, rest] = record_for(reader, r, session ? session : r.from, ec);
         if (ec)
             return ec;
-        ec = peers_->send(
-            to, 0,
-            client_message::encode(client_message::request{.number = number, .bytes = record}));
+        auto const head =
+            client_message::encode(client_message::request{.number = number, .bytes = front});
+        std::span<std::byte const> const parts[] = {head, rest};
+        ec = peers_->send_parts(to, 0, parts);
         if (ec == errc::overloaded)
             full_until_[to] = peers_->progress(to, 0).queued;
         else if (!ec)
-            set_bytes(r, record.size());
+            set_bytes(r, front.size() + rest.size());
         if (!next_sweep_ && may_starve())
-            next_sweep_ = after(world_.now(), sweep_interval);
+            schedule_sweep(world_.now());
         return ec;
     }
-    std::vector<std::byte> record_for(member_reads const& reader, request const& r,
-                                      std::optional<client_command> const& from,
-                                      error_code& ec) const
+    /// The record in two parts. The second is the command, if the request has it for this reader.
+    std::pair<std::vector<std::byte>, std::span<std::byte const>>
+    record_for(member_reads const& reader, request const& r,
+               std::optional<client_command> const& from, error_code& ec) const
     {
         auto record = reader.reads_all ? decode_durable_record(r.encoded) : std::nullopt;
         if (!record)
-            return encode_command(type_.second, *r.command, from, 0,
-                                  reader.reads_all ? nullptr : &reader.forms, ec);
+            return {encode_command(type_.second, *r.command, from, 0,
+                                   reader.reads_all ? nullptr : &reader.forms, ec),
+                    {}};
         record->from = from;
-        return encode_durable_record(*record);
+        auto const command = std::exchange(record->command, {});
+        return {encode_durable_record(*record), command};
     }
     void set_bytes(request& r, std::size_t bytes)
     {
@@ -486,7 +511,7 @@ private:
     {
         peers_->send(who, 0, group_message::begin(client_message::kind::hello));
         if (greeted_.empty())
-            this->set(greet_again_, std::chrono::milliseconds(250), [this] {
+            this->set(greet_again_, slowdown() * hello_interval, [this] {
                 for (auto const silent : std::exchange(greeted_, {}))
                     greet(silent);
             });
@@ -646,7 +671,7 @@ private:
     client_calls calls_;
     std::shared_ptr<waiting_calls> limit_;
     std::size_t shard_ = 0; ///< In that limit.
-    std::chrono::nanoseconds const patience_;
+    std::chrono::nanoseconds const patience_, ask_another_after_;
     member_probes probes_;
     std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.
     /// For each send queue that has refused a command: the position of its end at that time.

@@ -35,6 +35,7 @@ public:
     }
 
     duration interval() const { return silence_max_ / 4; }
+    void set_silence_max(duration length) { silence_max_ = length; }
 
     /// Whether the client sends so much that a connection may stall.
     void set_burst(bool yes) { patience_ = yes ? burst_patience : 1; }

@@ -611,6 +611,11 @@ private:
         run_later();
     }
 
+    /// These ask for a step if they need one. An overloaded process gets the most of them.
+    static bool needs_step(kind what)
+    {
+        return what != kind::query && what != kind::hello && what != kind::probe;
+    }
     void message_received(member_id from, bytes all) override
     {
         if (all.empty())
@@ -618,7 +623,7 @@ private:
         auto const self = this->shared_from_this(); // A query may destroy the owner.
         auto const inside = enter();
         auto const what = static_cast<kind>(all.front());
-        has_input_ = has_input_ || what != kind::query; // A query asks for a step if it needs one.
+        has_input_ = has_input_ || needs_step(what);
         if (!core_.receive(from, what, all.subspan(1), parts_.now()))
             route(from, what, all.subspan(1));
     }
@@ -640,7 +645,9 @@ private:
         } else if (what == kind::admin_request) {
             admin_->received(from, false, body, parts_.now());
         } else if (client_message::is_from_client(what)) {
+            auto const timed_out_at = clients_->timed_out_at();
             clients_->received(from, what, body);
+            has_input_ = has_input_ || clients_->timed_out_at() != timed_out_at;
             health_.on_client_timeout(clients_->timed_out_at());
         }
     }
@@ -652,7 +659,7 @@ private:
             return;
         auto const what = static_cast<kind>(all.front());
         core_.refresh(parts_.now());
-        has_input_ = has_input_ || what != kind::query;
+        has_input_ = has_input_ || needs_step(what);
         if (what == kind::admin_request)
             admin_->received(from, rights == peer_rights::client, all.subspan(1), parts_.now());
         else if (client_message::is_from_client(what))
