@@ -169,6 +169,29 @@ TEST_CASE("sharded: calls continue while the map's store is away, even after a r
     CHECK(f.error_of(f[2].async_set_weight(3, 1)) == errc::timed_out);
 }
 
+TEST_CASE("sharded: a slow opening does not delay the first elections")
+{
+    fleet f;
+    f.found(3);
+    f.fill(1);
+    f.machines.run_for(5s); // The nodes store their maps.
+    for (member_id id = 1; id <= 3; ++id)
+        f.machines.kill(fleet::name(id));
+    f.machines.restart("node1");
+    REQUIRE(!f.opening(1));
+    for (int pause = 0; pause != 3; ++pause) { // As if it applied a long log.
+        f.machines.freeze("node1");
+        f.machines.run_for(600ms);
+        f.machines.thaw("node1");
+        f.machines.run_for(10ms);
+    }
+    auto const began = f.machines.now();
+    f.machines.restart("node2");
+    f.machines.restart("node3");
+    CHECK(f.sum(1) == 40);
+    CHECK((f.machines.now() - began) / 1ms < 1000);
+}
+
 TEST_CASE("sharded: the hook and the metrics show a silent node")
 {
     fleet f;

@@ -35,7 +35,7 @@ class election {
 public:
     /// `random` seeds the jitter, which decides which candidate waits longer.
     election(std::chrono::nanoseconds timeout, std::uint64_t random)
-        : timeout_(timeout), random_(random | 1)
+        : timeout_(timeout), first_timeout_(timeout), random_(random | 1)
     {
         draw_jitter();
     }
@@ -81,7 +81,8 @@ public:
     /// The election deadline: the time from which this member may campaign.
     time_point due() const
     {
-        auto const timed_out = quorum_contact_ + timeout_ + jitter();
+        auto const timeout = leader_ ? timeout_ : first_timeout_;
+        auto const timed_out = quorum_contact_ + timeout + jitter(timeout);
         if (unreachable_since_ <= quorum_contact_)
             return timed_out;
         return (std::min)(timed_out, unreachable_since_ + wait_for_turn());
@@ -120,12 +121,13 @@ private:
         random_ ^= random_ << 17;
     }
     // A share of the present timeout, which changes under overload.
-    std::chrono::nanoseconds jitter() const
+    std::chrono::nanoseconds jitter(std::chrono::nanoseconds timeout) const
     {
-        return timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
+        return timeout / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
     }
 
     std::chrono::nanoseconds timeout_;
+    std::chrono::nanoseconds first_timeout_; ///< While no leader or candidate is known.
     std::uint64_t random_;
     ballot leader_{};
     time_point quorum_contact_ = (time_point::min)();

@@ -52,6 +52,12 @@ public:
         return (std::max)(quorum_timeout_,
                           watch_.is_leader_rejected() ? shortest_ : timeout_of(leader));
     }
+    /// While no member has known a leader since its start. A process backs off to keep its groups'
+    /// leaders through an overload, such as its own opening. Here that would only prolong the outage.
+    duration first_election_timeout() const
+    {
+        return shortest_ > configured_ ? configured_ : election_timeout(0);
+    }
     duration timeout_of(member_id id) const
     {
         return (std::max)(shortest_, measured_.needed_for(id));

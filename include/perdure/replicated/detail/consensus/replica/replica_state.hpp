@@ -157,6 +157,7 @@ struct replica_state {
     {
         options.election_timeout = election.timeout_ =
             connections.election_timeout(election.leader().member);
+        election.first_timeout_ = connections.first_election_timeout();
         discovery.set_timeout(options.election_timeout);
     }
 
