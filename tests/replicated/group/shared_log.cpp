@@ -386,6 +386,24 @@ TEST_CASE("shared log: a member reads only its own records of a long log", "[rep
     CHECK(damaged.replayed.size() == 49);
 }
 
+TEST_CASE("shared log: an opening reads an intact log once", "[replicated][sim]")
+{
+    simulation::options o;
+    o.disk.read_min = 10ms;
+    streams s({}, o);
+    s.open("long");
+    for (int i = 0; i != 100; ++i) {
+        s["long"].append(1, 3000);
+        s.flush();
+    }
+    auto const segments = std::ssize(files_of(s.disk(), "shared/wal-0"));
+    s.restart();
+    auto const began = s.machines.now();
+    s.open("other");
+    // Each segment takes five reads with those of its header and link, and one for a further pass.
+    CHECK((s.machines.now() - began) / 10ms < 6 * segments);
+}
+
 TEST_CASE("shared log: a move does not read the records that die meanwhile", "[replicated][sim]")
 {
     simulation::options o;

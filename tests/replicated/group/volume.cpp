@@ -99,6 +99,11 @@ TEST_CASE("save planner: the members that most exceed their parts save first", "
         {"one snapshot suffices", 100'000, {{0, 20}, {0, 30}, {0, 10}}, {2}},
         {"it takes two", 100'000, {{0, 40}, {0, 45}, {0, 30}}, {2, 1}},
         {"large states allow a long log", 100'000, {{500, 520}, {500, 520}}, {}},
+        {"they save in turn, from half their states",
+         100'000,
+         {{400, 430}, {400, 440}, {400, 20}},
+         {2}},
+        {"but none before its log is as long as its state", 100'000, {{500, 400}, {500, 400}}, {}},
         {"a large state is not saved for a short log", 100'000, {{900, 800}, {1, 200}}, {2}},
         {"on a small volume it is", 800, {{900, 120}, {100, 5}}, {1}},
     };

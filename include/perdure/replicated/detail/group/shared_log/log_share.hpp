@@ -108,7 +108,7 @@ public:
         if (user_->records)
             replay_from_memory(from, visit, done);
         else
-            replay_from_disk(reader(from), visit, done);
+            replay_from_disk(reader(from), new_shared<std::vector<std::byte>>(), visit, done);
     }
     bool has_damaged_tail() const override { return user_->has_damaged_tail; }
     std::uint64_t newest_segment() const override { return 0; }
@@ -280,10 +280,12 @@ private:
                }));
     }
 
-    void replay_from_disk(std::shared_ptr<record_pass> const& in, visit_function const& visit,
-                          replayed_function const& done)
+    /// @param piece  keeps its memory from one piece to the next
+    void replay_from_disk(std::shared_ptr<record_pass> const& in,
+                          std::shared_ptr<std::vector<std::byte>> const& piece,
+                          visit_function const& visit, replayed_function const& done)
     {
-        auto const piece = new_shared<std::vector<std::byte>>();
+        piece->clear();
         in->read(
             [piece](position at, std::span<std::byte const> record) {
                 byte_writer out(*piece);
@@ -299,7 +301,7 @@ private:
                 if (user->has_ended())
                     return;
                 if (!ec)
-                    return replay_from_disk(in, visit, done);
+                    return replay_from_disk(in, piece, visit, done);
                 if (ec == errc::acknowledged_data_lost)
                     ec = explained(ec, "the shared log in '" + shared_->options.directory +
                                            "'; close all its members and open them again, which "

@@ -20,8 +20,12 @@ namespace perdure::detail {
 /* Chooses the members that must save their states, so that a shared log stays within its share.
  *
  * The members may hold volume::needed_max() together, and each has a part of that by the size of its
- * state. Beyond the sum, the member that most exceeds its part saves. So a snapshot frees more than
- * the last one cost, unless the volume is small, and a large state is not saved for a short log.
+ * state. The member that most exceeds its part saves. So a snapshot frees more than the last one
+ * cost, unless the volume is small, and a large state is not saved for a short log.
+ *
+ * Members save in turn, so on average each holds half of what its snapshot frees. The planner
+ * therefore begins when they hold half their states. If it waited for the whole limit, each would
+ * hold twice its part before it saves, and a restart would replay twice as much as a group's.
  *
  * Invariant: the sums are those of the members.
  */
@@ -34,6 +38,7 @@ public:
         members_[id] = {state_bytes, held};
         states_ += state_bytes;
         unasked_ += held;
+        next_search_ = 0;
     }
     /// The member has closed, or takes no snapshots.
     void remove(stream_id id)
@@ -56,7 +61,7 @@ public:
     stream_id take_next(volume const& v)
     {
         auto const limit = v.needed_max(states_);
-        if (unasked_ <= limit)
+        if (unasked_ <= v.needed_max(states_ / 2) || (unasked_ <= limit && unasked_ < next_search_))
             return 0;
         auto const even = static_cast<double>(limit - (std::min)(limit, states_)) /
                           static_cast<double>(members_.size());
@@ -75,6 +80,7 @@ public:
             members_[next].is_asked = true;
             unasked_ -= members_[next].held;
         }
+        next_search_ = next == 0 ? unasked_ + limit / 256 : 0;
         return next;
     }
 
@@ -100,7 +106,8 @@ private:
 
     flat_id_map<stream_id, member> members_;
     std::uint64_t states_ = 0;
-    std::uint64_t unasked_ = 0; ///< Held by the members that are not about to save.
+    std::uint64_t unasked_ = 0;     ///< Held by the members that are not about to save.
+    std::uint64_t next_search_ = 0; ///< A value of unasked_, because a search visits all members.
 };
 
 /* Lets a few members save at a time, in the order of their requests. Each snapshot takes descriptors,

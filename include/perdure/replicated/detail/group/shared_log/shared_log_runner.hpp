@@ -353,7 +353,7 @@ private:
         if (phase_ == phase::read || phase_ == phase::open)
             return serve_open(user);
         if (phase_ == phase::closed)
-            open_log();
+            open_log(false);
         else if (may_interrupt())
             close_log();
         return std::nullopt;
@@ -446,9 +446,13 @@ private:
 
     // -- opening and closing the log
 
-    void open_log()
+    /// Salvage reads the whole log, and so does recover(), which verifies it too. So the first attempt
+    /// leaves that to recover(), and only a log that is not intact is opened again for salvage.
+    void open_log(bool salvages)
     {
         auto options = options_;
+        salvages_ = options.verify_everything = salvages;
+        options.mode = salvages ? recovery_mode::salvage : recovery_mode::tail;
         options.on_event = on_loop([this](wal_event const& e) { tell(e); });
         wal_.emplace(world_, std::move(options));
         is_changing_ = true;
@@ -458,21 +462,40 @@ private:
         log()->note_rarely();
         log()->open(on_loop([this](error_code ec, recovery_report const& found) {
                         report_ = found;
-                        ec ? changed(phase::failed, ec, to_string(found)) : examine_tail();
+                        ec ? not_opened(ec, to_string(found)) : examine_tail();
                     }),
                     executor_);
     }
 
+    void not_opened(error_code ec, std::string const& detail = {})
+    {
+        if (salvages_)
+            return changed(phase::failed, ec, detail);
+        log()->close(on_loop([this](error_code) {
+                         forget_log();
+                         open_log(true);
+                     }),
+                     executor_);
+    }
+
     void examine_tail()
     {
+        if (!salvages_ && log()->front() < log()->next())
+            finder_ = new_shared<record_finder>(log()->directory(), options_.packing);
         world_.file_job(
-            [in = log()->directory(), found = report_, next = log()->next()](auto& files,
-                                                                             error_code& ec) {
-                return shared_tail_note::find(files, in, found, next, ec);
+            [in = log()->directory(), found = report_, front = log()->front(), next = log()->next(),
+             finder = finder_,
+             chain = log_view<World>{*log()}.chain()](any_files& files, error_code& ec) {
+                // recover() may skip the trimmed records, but a finder must pass their headers.
+                while (finder && !ec &&
+                       finder->read(
+                           files, chain, {&front, 1}, [](bytes) {}, ec) == 0) {
+                }
+                return ec ? shared_tail_note() : shared_tail_note::find(files, in, found, next, ec);
             },
             on_loop([this](error_code ec, shared_tail_note const& note) {
                 tail_note_ = note;
-                ec ? changed(phase::failed, ec) : measure([this] { recover(); });
+                ec ? not_opened(ec) : measure([this] { recover(); });
             }));
     }
 
@@ -482,9 +505,11 @@ private:
         // Until the log is repaired, only a scan reaches the records after damage.
         auto const chain = log_view<World>{*log()}.chain();
         bool const is_whole = !chain.empty() && chain.back().positions.last + 1 >= log()->next();
+        // Larger files are mostly needed records, which would be copied only to be dropped.
+        bool const may_be_short = !is_whole || report_.bytes <= 8 * index_.slack();
         scan(
             log()->front(),
-            [this, is_whole, is_short = new_shared<bool>(true)](
+            [this, is_whole, is_short = new_shared<bool>(may_be_short)](
                 position at, stream_batch const& batch, std::size_t size) {
                 index_.recover(at, batch, size);
                 *is_short = *is_short && (!is_whole || index_.live_bytes() <= 2 * index_.slack());
@@ -502,7 +527,7 @@ private:
                 index_.end_recovery(log()->next());
                 PERDURE_COSTLY_ASSERT(index_.check_invariants() == 0);
                 keep_loaded();
-                changed(phase::read, ec);
+                ec ? not_opened(ec) : changed(phase::read, {});
             });
     }
 
@@ -536,17 +561,22 @@ private:
                          for (auto* const user : waiting_)
                              if (was_open && user->wants == request::close && !user->failure)
                                  user->failure = ec;
-                         wal_.reset();
-                         index_ = stream_index(options_.segment_bytes);
-                         loaded_.clear();
-                         finder_ = nullptr;
-                         share_.reset();
-                         planner_ = {};
-                         trimmed_before_ = moves_from_ = 0;
+                         forget_log();
                          changed(phase::closed, {});
                      }),
                      executor_);
         phase_ = phase::closed;
+    }
+
+    void forget_log()
+    {
+        wal_.reset();
+        index_ = stream_index(options_.segment_bytes);
+        loaded_.clear();
+        finder_ = nullptr;
+        share_.reset();
+        planner_ = {};
+        trimmed_before_ = moves_from_ = 0;
     }
 
     void changed(phase to, error_code ec, std::string const& detail = {})
@@ -847,6 +877,7 @@ private:
     std::optional<basic_wal<World>> wal_;
     phase phase_ = phase::closed;
     bool is_changing_ = false; ///< The log is on its way to another phase.
+    bool salvages_ = false;    ///< See open_log().
     recovery_report report_;
     shared_tail_note tail_note_;
     stream_index index_{options_.segment_bytes};
