@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/durable/detail/checked_options.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/durable/detail/log/durable_log.hpp>
