@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/error.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/node_changes.hpp>
 #include <perdure/sharded/detail/node_message.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
 #include <perdure/world/detail/any_files.hpp>
@@ -34,6 +35,7 @@ struct node_directory {
     /// restore_shards() writes the first of these files, and renames it when it is done.
     static constexpr char const* restoring_mark = "restoring";
     static constexpr char const* restored_mark = "restored";
+    static constexpr char const* fetched_name = "old-shard"; ///< See share_order::fetched.
     static constexpr char const* log_name = "shared-log";
 
     struct contents {

@@ -84,6 +84,8 @@ public:
 
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual sharded_options const& options() const noexcept = 0;
+    virtual any_world const& world() const noexcept = 0;
+    virtual durable_types const& types() const noexcept = 0;
     virtual void open(waiting<>) = 0;
     virtual void close(waiting<>) = 0;
     virtual void abandon() = 0;
@@ -107,9 +109,10 @@ public:
     virtual void for_each_copy(std::function<void(state_engine const&)> const& f) const = 0;
 };
 
-/// Takes the options. @throws std::invalid_argument naming field, value and rule.
+/// Copies the options, so that the caller need not compile that.
+/// @throws std::invalid_argument naming field, value and rule.
 template <class World>
-std::shared_ptr<sharded_engine> make_sharded_engine(World const&, sharded_options&,
+std::shared_ptr<sharded_engine> make_sharded_engine(World const&, sharded_options const&,
                                                     durable_types const&);
 
 } // namespace perdure::detail
