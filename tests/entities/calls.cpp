@@ -388,6 +388,22 @@ TEST_CASE("entities: messages wait for a shard that is away, and calls from a cl
     CHECK(f.run<batch>(f[0].async_receive("press")).first == boost::asio::error::invalid_argument);
 }
 
+TEST_CASE("entities: a copy that fetches a snapshot has all of them")
+{
+    fleet f(1);
+    f.options.copies = 1;
+    f.options.storage.snapshot_every_bytes = 500;
+    f.options.consensus.bytes_kept = 100;
+    f.found(1);
+    for (int n = 0; n != 100; ++n)
+        REQUIRE(!f.error_of(f[1][std::to_string(n)].async_execute(deposit{n})));
+    f.options.joins = f[1].status().identity;
+    f.start(2);
+    REQUIRE(!f.add(2));
+    REQUIRE(!f.error_of(f[1].async_drain(1)));
+    CHECK(f.run<texts>(f[2].async_list()).second.size() == 100);
+}
+
 TEST_CASE("entities: a shard that continues from an older copy loses no new message")
 {
     fleet f(2);

@@ -129,7 +129,10 @@ public:
         r.draw("copies", options_.copies, {1, 2});
         r.draw("threads", options_.threads, {2});
         r.draw("patience", options_.patience, {2s});
-        r.draw("snapshot_every_bytes", options_.storage.snapshot_every_bytes, {1000}, 4);
+        if (r.has("short_logs", 4)) { // A copy that moves or lags then fetches a snapshot.
+            options_.storage.snapshot_every_bytes = 1000;
+            options_.consensus.bytes_kept = 100;
+        }
         r.draw("waiting_max", own_.waiting_max, {1, 5});
         r.draw("every", backup_.every, {100ms, 5s});
         for (member_id id = 1; id <= nodes_max; ++id)

@@ -38,6 +38,7 @@ struct source_context {
     member_watch* original = nullptr; // In a trial: it has watched the save of these bytes.
     trial_watch* trial = nullptr;
     held_versions* held = nullptr;
+    bool is_discarded = false; // Nobody will use the value. That of some trials is kept.
 };
 } // namespace detail
 

@@ -128,10 +128,9 @@ private:
         if (ar.depth_ <= ar.watched_depth_) [[unlikely]]
             ar.watch_split();
     }
-    // Null unless this is the trial of a snapshot, whose loaded value nobody uses.
-    friend detail::source_context const* trial_context_of(portable_iarchive& ar) noexcept
+    friend detail::source_context const& source_context_of(portable_iarchive& ar) noexcept
     {
-        return ar.is_trial() ? &context_of(ar.source()) : nullptr;
+        return context_of(ar.source());
     }
     // The bytes of `inner` come next in this archive.
     friend void watch_inside(portable_iarchive& outer, byte_source& inner) { outer.lend_watch(inner); }

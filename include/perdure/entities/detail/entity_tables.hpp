@@ -205,7 +205,7 @@ struct entity_tables {
         cow_place next_;
     };
 
-    /// Fills empty tables. A trial keeps no element, so it needs no memory for a second state.
+    /// Fills empty tables. A load that only proves a snapshot keeps no element, and so needs no memory.
     void load(portable_iarchive& archive)
     {
         std::uint16_t stored = 0;
@@ -237,12 +237,12 @@ private:
     template <class T>
     void load_table(portable_iarchive& archive)
     {
-        auto const* const trial = trial_context_of(archive);
+        auto const& load = source_context_of(archive);
         for (bool has_more = true; archive >> has_more, has_more;) {
             cow<T> element;
             archive >> element.edit();
-            if (trial)
-                watch_part_of_copy(trial->original, *element);
+            if (load.is_discarded)
+                watch_part_of_copy(load.original, *element);
             else if (!add(std::move(element)))
                 throw_archive_error(errc::malformed, "the tables of entities contradict themselves");
         }

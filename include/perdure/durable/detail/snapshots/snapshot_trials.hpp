@@ -28,6 +28,7 @@ public:
     {
         auto const load = [&codec](byte_source& from) {
             durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
+            context_of(from).is_discarded = true;
             codec.decode(from, forgotten);
         };
         run_load(load, source, std::move(files));
