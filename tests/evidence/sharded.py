@@ -22,5 +22,5 @@ SHARDED = [
           "BUG ? n.is_draining && !has_node(map.keepers.wanted, n.id) && std::ranges::none_of(map.shards, [&](auto const& g) {"
           " return has_node(g.wanted, n.id); }) : SAME")]),
     Bug("moved-copy-stays", "search/sharded", "A node keeps the files of a copy that has moved.",
-        [("return close(n, c, true);", "return close(n, c, !BUG);")]),
+        [(">= report_lifetime)\n            return close(n, c, true);", ">= report_lifetime) return close(n, c, !BUG);")]),
 ]

@@ -299,6 +299,47 @@ TEST_CASE("sharded: a recovery survives a power cut at any moment")
     CHECK(f.sum(3) == 10);
 }
 
+// The stored map then lacks identities. Some of those groups have commands, and others are not founded.
+TEST_CASE("sharded: a recovery works after a power cut at any moment of the founding")
+{
+    auto const delay = GENERATE(15ms, 55ms, 95ms, 135ms, 215ms, 335ms, 455ms, 695ms);
+    auto const lost =
+        GENERATE(std::vector<member_id>{1, 2}, std::vector<member_id>{1}, std::vector<member_id>{});
+    CAPTURE(delay.count(), lost);
+    fleet f(3);
+    f.list(3);
+    for (member_id id = 1; id <= 3; ++id)
+        f.start(id);
+    REQUIRE(f.machines.run_until(
+        [&] { return std::ranges::contains(f.machines.disk("node3").paths(), "data/map"); }, 1min));
+    long acknowledged = 0;
+    f[3][tenant(0)].async_execute(tenant(0), 1,
+                                  [&acknowledged](error_code ec, long) { acknowledged += !ec; });
+    f.machines.run_for(delay);
+    for (member_id id = 1; id <= 3; ++id)
+        f.machines.crash(fleet::name(id));
+    for (member_id id = 1; id <= 3; ++id)
+        if (!std::ranges::contains(lost, id)) {
+            if (lost.empty() && id != 3)
+                f.machines.wipe(fleet::name(id));
+            f.machines.restart(fleet::name(id));
+        }
+    f.machines.run_for(5s);
+    auto const [ec, shards] = recover(f, 3, lost);
+    REQUIRE(!ec);
+    CHECK(shards.missing.empty());
+    auto const before = f.sum(3);
+    CHECK((before == 1 || (before == 0 && (acknowledged == 0 || lost.size() != 1))));
+    f.fill(3, 10);
+    for (auto const id : lost) {
+        f.machines.restart(fleet::name(id));
+        f.settle(3);
+        REQUIRE(!f.add(id, 3));
+    }
+    await_health(f, {3, 1, 2});
+    CHECK(f.sum(1) == before + 10);
+}
+
 TEST_CASE("sharded: an older disk has no vote")
 {
     fleet f;

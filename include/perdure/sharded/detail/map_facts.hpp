@@ -47,8 +47,7 @@ inline void note_groups(shard_map& map, node_reports const& reports)
             auto* const g = map.group(c.group);
             if (!g || !g->involves(id))
                 continue;
-            if (auto const* const r =
-                    c.group == map_group ? nullptr : map.pending_recovery(c.group)) {
+            if (auto const* const r = map.pending_recovery(c.group); r && r->identity != 0) {
                 if (c.leader != id || id != r->heir || c.facts.identity != r->identity)
                     continue;
                 static_cast<group_facts&>(*g) = c.facts;

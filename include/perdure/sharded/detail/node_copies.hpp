@@ -295,8 +295,8 @@ private:
     /// The recovery in which this node's copy of a shard must continue alone; else null.
     group_recovery const* inheritance(group_number n, shard_map const& map) const
     {
-        auto const* const r = n == map_group ? nullptr : map.pending_recovery(n);
-        return r && r->heir == options_.self ? r : nullptr;
+        auto const* const r = map.pending_recovery(n);
+        return r && r->identity != 0 && r->heir == options_.self ? r : nullptr;
     }
     std::uint64_t identity_to_join(group_number n, shard_map const& map) const
     {
@@ -307,9 +307,9 @@ private:
     {
         if (!is_admitted_ || c.is_older)
             return true;
-        // The founder of the map's new group would join the former one, if that called it.
-        return map.pending_recovery(n) &&
-               (n == map_group ? c.status.identity == 0 : !inheritance(n, map));
+        // The founder of a new group would join the former one, if that called it.
+        auto const* const r = map.pending_recovery(n);
+        return r && (r->identity == 0 ? c.status.identity == 0 : !inheritance(n, map));
     }
 
     /// A node that was given up keeps its copies, because they may have commands that all others lack.
@@ -332,6 +332,9 @@ private:
             if ((is_former && (g.identity == 0 || inheritance(n, map))) ||
                 (c.joins != 0 && c.joins != identity_to_join(n, map)))
                 return close(n, c, n == map_group);
+            // This copy waits for a founding that the recovery has called off, so it has nothing.
+            if (g.identity == 0 && c.status.identity == 0 && c.status.members.size() > 1)
+                return close(n, c, true);
         }
         // A group refuses to outgrow one or two founders that lack `joins`.
         if (c.founders != 0 && g.identity != 0 &&

@@ -115,35 +115,63 @@ private:
         return all;
     }
 
+    bool is_lost(member_id id) const { return std::ranges::contains(lost_, id); }
+    bool wants_lost_node(mapped_group const& g) const
+    {
+        return std::ranges::any_of(g.wanted, [this](member_id id) { return is_lost(id); });
+    }
+
+    /// A group is founded before the map says so, and a node stores that map later still. So after a
+    /// power cut, only the copies may know the identity. 0: none of them has seen a founding.
+    std::uint64_t identity_of(group_number n)
+    {
+        auto identity = map.group(n)->identity;
+        for (auto const& [id, c] : copies_[n])
+            identity = identity != 0 ? identity : c.identity;
+        return identity;
+    }
+
+    /// Whether the group works, or will, without a recovery. A founding needs all founders.
+    bool continues_by_itself(group_number n, std::uint64_t identity)
+    {
+        auto const& g = *map.group(n);
+        return (g.identity != 0 || !wants_lost_node(g)) &&
+               (identity == 0 || has_majority(copies_of(n, identity)));
+    }
+
     void plan_shard(group_number n)
     {
         auto& g = map.shards[n];
         auto const* const pending = map.pending_recovery(n);
-        auto const all = copies_of(n, g.identity);
-        if (g.identity == 0 || (!pending && has_majority(all)))
+        auto const identity = identity_of(n);
+        auto const all = copies_of(n, identity);
+        if (identity == 0 && map.is_restored) // Only its founder had the state.
+            return missing.push_back(n);
+        if (!pending && continues_by_itself(n, identity))
             return;
         if (pending && !copies_of(n, pending->identity).empty())
             return continued.push_back(n); // An earlier request has chosen its heir.
-        auto const heir = best_copy(all);
+        auto const heir = identity != 0 ? best_copy(all) : all.empty() ? 0 : all.front().first;
         if (heir == 0)
             return missing.push_back(n);
+        g.identity = identity;
         g.wanted = {heir};
         g.leader = g.successor = 0;
-        note({n, heir, g.identity, hash_key(encode_fields(n), random_) | 1U});
+        note({n, heir, identity, identity == 0 ? 0 : hash_key(encode_fields(n), random_) | 1U});
     }
 
     /// The map is all that their group stores, so it needs no copy.
     void plan_keepers()
     {
         auto& g = map.keepers;
-        auto const is_lost = [this](member_id id) { return std::ranges::contains(lost_, id); };
-        bool const works = !map.has_own_group ? !std::ranges::all_of(g.wanted, is_lost)
-                           : g.identity == 0  ? std::ranges::none_of(g.wanted, is_lost)
-                                              : has_majority(copies_of(map_group, g.identity));
-        if (works)
-            return;
         auto const* const earlier = map.pending_recovery(map_group);
-        auto const former = earlier ? earlier->former : g.identity;
+        auto const former = earlier             ? earlier->former
+                            : map.has_own_group ? identity_of(map_group)
+                                                : 0;
+        if (map.has_own_group
+                ? continues_by_itself(map_group, earlier ? 0 : former)
+                : !std::ranges::all_of(g.wanted, [this](member_id id) { return is_lost(id); }))
+            return;
         g = {};
         g.wanted = {recovery_decider(map, lost_)};
         if (map.has_own_group)

@@ -119,7 +119,7 @@ struct group_recovery {
     group_number group = 0;
     member_id heir = 0;       ///< The node of that copy.
     std::uint64_t former = 0; ///< The identity that the group gives up.
-    /// The one that it takes. 0 for the map's group, which the heir founds anew.
+    /// The one that it takes. 0: the heir founds it anew, as the map's group or an unfounded shard.
     std::uint64_t identity = 0;
 
     friend bool operator==(group_recovery const&, group_recovery const&) = default;
