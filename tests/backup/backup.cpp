@@ -647,6 +647,13 @@ TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[st
     CHECK(hex(std::span(paused).first(paused.size() - 4).subspan(newer.size() - 4)) ==
           "0100000006000000000000000700000000000000");
     CHECK(detail::backup_manifest::decode(paused, ec) == m);
+    m.has_journal = true;
+    m.state.type = "t";
+    auto const marked = m.encode();
+    CHECK(hex(std::span(marked).first(12)) == "50455244424b4d0a01000300");
+    CHECK(hex(std::span(marked).last(10).first(6)) == "010100000074");
+    CHECK(as_text(marked).contains("in a journal, which needs perdure 0.9"));
+    CHECK(detail::backup_manifest::decode(marked, ec) == m);
     for (std::size_t size = 0; size != bytes.size(); ++size) {
         detail::backup_manifest::decode(std::span(bytes).first(size), ec);
         CHECK(ec == condition::corruption);

@@ -50,7 +50,9 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     error_code ec;
     if (auto const m = detail::backup_manifest::decode(part, ec); !ec) {
         auto const again = detail::backup_manifest::decode(m.encode(), ec);
-        fuzz::require(!ec && again.facts == m.facts, "a manifest can be stored again");
+        fuzz::require(!ec && again.facts == m.facts && again.has_journal == m.has_journal &&
+                          again.state.type == m.state.type,
+                      "a manifest can be stored again");
     }
     if (auto const w = detail::journal_head::decode(part, ec); !ec)
         fuzz::require(detail::journal_head::decode(w.encode(), ec) == w && !ec,

@@ -6,7 +6,9 @@
 #include "fleet.hpp"
 #include "support/hex.hpp"
 #include "support/local_objects.hpp"
+#include <perdure/backup/detail/backup_core.hpp>
 #include <perdure/backup/detail/backup_engine.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/metrics.hpp>
 #include <perdure/sharded/detail/backup_journal.hpp>
 #include <perdure/sharded/detail/backup_pace.hpp>
@@ -165,7 +167,7 @@ struct backed_fleet {
         REQUIRE(!ec);
         return count;
     }
-    /// Leaves what perdure 0.8 reads.
+    /// Leaves the shards' own storages.
     void forget_journals() const
     {
         std::erase_if(store->objects, [](auto const& o) { return !o.first.starts_with("shard-"); });
@@ -525,15 +527,91 @@ TEST_CASE("sharded backup: a restore notices what the storage lacks")
         CHECK_THAT(restored_fleet(b).refusal, Catch::Contains("node-2-in-"));
         CHECK(restored_fleet(b, {.accepts_lag = true}).sum() == 7);
     }
-    SECTION("but perdure 0.8 wrote no watermarks")
-    {
-        b.store->hides_missing = GENERATE(false, true);
-        go_back("cluster/", decltype(old)());
-        go_back("node-", decltype(old)());
-        restored_fleet r(b, {.unix_ms = GENERATE(restore_point().unix_ms, ~std::uint64_t{1})});
-        CHECK(r.sum() == 7);
+}
+
+TEST_CASE("sharded backup: a restore needs no watermarks if perdure 0.8 wrote none")
+{
+    backed_fleet b({}, 1s, [](auto& own) { own.of_0_8 = {1, 2, 3}; });
+    b.add_to_all();
+    b.f.machines.run_for(5s);
+    b.store->hides_missing = GENERATE(false, true);
+    for (auto const unix_ms : {restore_point().unix_ms, ~std::uint64_t{1}}) {
+        restored_fleet r(b, {.unix_ms = unix_ms});
+        CHECK(r.sum() == 6);
         CHECK(r.done[1].complete_unix_ms == 0);
     }
+}
+
+TEST_CASE("sharded backup: a restore without the journals is refused, unless it ends before them")
+{
+    backed_fleet b;
+    b.f.machines.run_for(15s);
+    b.add_to_all();
+    auto const early = b.now() + 1000;
+    b.f.machines.run_for(2s);
+    b.add_to_all();
+    b.f.machines.run_for(11min); // The shards' own storages get these.
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    b.kill_all();
+    CHECK(restored_fleet(b).sum() == 18);
+
+    SECTION("one shard's prefix")
+    {
+        error_code ec;
+        auto from = b.storage()("shard-2-of-6/");
+        auto const restore = [&](restore_point const& to) {
+            b.f.machines.wipe("node1");
+            return perdure::restore_backup(
+                from, "one", to, 1, ec,
+                perdure::simulation::disk_files(b.f.machines.disk("node1")));
+        };
+        auto const end = perdure::list_backup(from, ec).at(0).last;
+        for (auto const& to : {restore_point(), {.last = end + 1}, {.unix_ms = b.now()}}) {
+            restore(to);
+            CHECK(ec == errc::acknowledged_data_lost);
+            CHECK_THAT(ec.what(), Catch::Contains("whole prefix"));
+        }
+        for (auto const& to : {restore_point{.last = end}, {.unix_ms = early}}) {
+            CHECK(!restore(to).lacks_journal);
+            CHECK(!ec);
+        }
+        auto const accepted = restore({.accepts_lag = true});
+        CHECK((!ec && accepted.lacks_journal && accepted.records.last == end));
+    }
+    SECTION("a prefix without its index")
+    {
+        std::erase_if(b.store->objects,
+                      [](auto const& o) { return o.first.starts_with("cluster/"); });
+        CHECK_THAT(restored_fleet(b).refusal, Catch::Contains("with cluster/"));
+        CHECK(restored_fleet(b, {.unix_ms = early}).sum() == 6);
+        restored_fleet accepted(b, {.accepts_lag = true});
+        CHECK(accepted.sum() == 12);
+        CHECK(accepted.done[1].lagging.size() == backed_shards);
+    }
+}
+
+TEST_CASE("sharded backup: a shard holds no record before its manifest names the journal")
+{
+    using namespace perdure::detail;
+    backup_core core({});
+    commit_times times;
+    times.begin(2, {}, 1);
+    REQUIRE(!core.open());
+    core.on_inspected({.next = 2, .first_sample = 2}, {1, 2});
+    core.on_claimed(false);
+    auto const round = [&core](bool is_stored) {
+        auto const asked = core.step({}, 1).round;
+        REQUIRE(asked);
+        core.on_round({}, {.restorable = {1, 1, 1}, .has_journal = is_stored});
+        return asked.value().has_journal;
+    };
+    CHECK(!round(false));
+    core.allow_holding(true);
+    bool const is_stored = GENERATE(false, true);
+    CHECK(round(is_stored)); // It does not wait for the next interval.
+    core.on_record(2, perdure::as_bytes("a"), times);
+    CHECK((core.held() != nullptr) == is_stored);
 }
 
 TEST_CASE("sharded backup: a frozen leader claims nothing that its successor has committed")
@@ -688,7 +766,7 @@ TEST_CASE("sharded backup: a new leader continues after the journal, with its ti
     b.f.machines.run_for(30s);
     b.kill_all();
     b.forget_journals();
-    CHECK(restored_fleet(b, {.packing = packing}).sum() == 13);
+    CHECK(restored_fleet(b, {.packing = packing, .accepts_lag = true}).sum() == 13);
     CHECK(restored_fleet(b, {.unix_ms = between, .packing = packing}).sum() == 7);
 }
 
@@ -795,11 +873,11 @@ TEST_CASE("sharded backup: a leader of perdure 0.8 continues, and so does its su
             work();
             CHECK(b.f.problem(id, problem_kind::backup_failed).empty());
         }
-    b.forget_journals();
-    CHECK(restored_fleet(b).sum() == sum);
+    b.forget_journals(); // Only a real leader of 0.8 removes the mark: see tests/released.
+    CHECK(restored_fleet(b, {.accepts_lag = true}).sum() == sum);
 }
 
-TEST_CASE("sharded backup: perdure 0.8 finds all beside one of its nodes, and after a close")
+TEST_CASE("sharded backup: the shards have all beside a node of perdure 0.8, and after a close")
 {
     bool const is_mixed = GENERATE(true, false);
     backed_fleet b({}, 1s, [is_mixed](auto& own) { own.has_peer_of_0_8 = is_mixed; });
@@ -813,7 +891,7 @@ TEST_CASE("sharded backup: perdure 0.8 finds all beside one of its nodes, and af
         REQUIRE(!b.f.error_of(b.f[id].async_close()));
     b.kill_all();
     b.forget_journals();
-    CHECK(restored_fleet(b).sum() == 18);
+    CHECK(restored_fleet(b, {.accepts_lag = !is_mixed}).sum() == 18);
 }
 
 TEST_CASE("sharded backup: a recovery stops the old cluster, whose journals go with its history")
@@ -871,6 +949,35 @@ TEST_CASE("sharded backup: shards that lost their majority continue in a higher 
     CHECK(b.f.problem(1, problem_kind::backup_failed).empty());
     CHECK(restored_fleet(b).sum() == 18);
     CHECK(restored_fleet(b, {.history = 1}).sum() == 6);
+}
+
+TEST_CASE("sharded backup: a recovery during the founding leaves no restored shard empty")
+{
+    backed_fleet b;
+    b.add_to_all();
+    b.f.machines.run_for(2s);
+    std::set<std::size_t> counts;
+    for (auto const delay : {15ms, 100ms, 300ms, 900ms}) {
+        CAPTURE(delay.count());
+        restored_fleet r(b, {}, 3);
+        auto& machines = r.f.machines;
+        REQUIRE(machines.run_until(
+            [&] { return std::ranges::count(machines.disk("node3").paths(), "data/map") != 0; },
+            1min));
+        machines.run_for(delay);
+        for (member_id id = 1; id <= 3; ++id)
+            machines.crash(fleet::name(id));
+        machines.restart("node3");
+        auto const [ec, shards] = r.f.run<perdure::recovered_shards>(r.f[3].async_recover({1, 2}));
+        REQUIRE(!ec);
+        CHECK(shards.continued.size() + shards.missing.size() == backed_shards);
+        for (auto const n : shards.continued)
+            CHECK(r.f.run<long>(r.f[3][perdure::shard_key::of_shard(n)].async_query(&usage::sum))
+                      .second == 1);
+        counts.insert(shards.continued.size());
+    }
+    CHECK(counts.contains(2)); // Its own share.
+    CHECK(counts.contains(backed_shards));
 }
 
 TEST_CASE("sharded backup: a restore mixes no histories")

@@ -174,7 +174,7 @@ TEST_CASE("tools: a cluster's backup in a directory, with its faults")
     expect(ctl(restore_one + "0"), 64, "check --node");
     expect(ctl(restore_one + ",x"), 64, "an id in --nodes");
     expect(ctl(restore_one + " --position 3"), 64, "use --time");
-    expect(ctl("verify " + place + "/shard-0-of-4 --accept-lag"), 64, "has no cluster");
+    expect(ctl("verify " + place + "/shard-0-of-4 --shards 4"), 64, "has no cluster");
     expect(ctl("verify " + place + future), 1, "shard 2 lags");
     expect(ctl("verify " + place + future + " --accept-lag"), 0, "shard 2 lags");
     expect(ctl(restore_one + future), 1, "shard 0, 1, 2, 3 has not reached");
@@ -187,15 +187,27 @@ TEST_CASE("tools: a cluster's backup in a directory, with its faults")
     expect(ctl(restore_one), 1, "shard-3-of-4");
     fs::rename(files / "away", place + "/shard-3-of-4");
 
-    fs::remove_all(place + "/cluster"); // As perdure 0.8 wrote it.
+    auto const shard = place + "/shard-2-of-4";
+    expect(ctl("verify " + shard + future), 1, "it lags");
+    for (auto const& entry : fs::directory_iterator(place))
+        if (entry.path().filename().string().starts_with("node-"))
+            fs::remove_all(entry);
+    expect(ctl("restore " + shard + ' ' + out + "-2"), 1, "may lack commands");
+    expect(ctl("verify " + shard + " --accept-lag"), 0, "may lack commands");
+
+    fs::remove_all(place + "/cluster");
     expect(ctl("verify " + place), 1, "--shards");
-    expect(ctl("verify --shards 4 " + place), 0, "compare their times");
-    CHECK(restore("--shards 4 " + place) == 4);
+    expect(ctl("verify --shards 4 " + place), 1, "with cluster/");
+    expect(ctl("verify --shards 4 --accept-lag " + place), 0, "compare their times");
+    expect(ctl("restore " + shard + ' ' + out + "-2"), 1, "with cluster/");
+    expect(ctl("restore " + shard + ' ' + out + "-2 --accept-lag"), 0, "may lack the commands");
+    CHECK(restore("--shards 4 --accept-lag " + place) == 4);
 
     for (auto const& object : fs::directory_iterator(place + "/shard-1-of-4"))
         if (object.path().filename().string().starts_with("log-"))
             flip(object, 60);
-    CHECK_THAT(ctl("verify --shards 4 " + place), Contains("is damaged") && !EndsWith("exit 0"));
+    CHECK_THAT(ctl("verify --shards 4 --accept-lag " + place),
+               Contains("is damaged") && !EndsWith("exit 0"));
 }
 
 TEST_CASE("tools: an encrypted journal of a cluster that has died")
@@ -235,7 +247,9 @@ TEST_CASE("tools: an encrypted journal of a cluster that has died")
     CHECK(restore(with_keys, packing) == 8);
 
     fs::remove_all(place + "/cluster"); // Only the journal had the second units.
-    CHECK(restore(with_keys + " --shards 4", packing) == 4);
+    expect(ctl("restore " + with_keys + ' ' + out + " --shards 4 --node 1 --nodes 1"), 1,
+           "with cluster/");
+    CHECK(restore(with_keys + " --shards 4 --accept-lag", packing) == 4);
 }
 
 TEST_CASE("tools: a node's directory")

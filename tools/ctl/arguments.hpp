@@ -58,7 +58,7 @@ Operates a running group or sharded state over its members' port. Their program 
     --continue-backup             lets the restored state take the continuous backup over; not for a drill or verify
     --node ID --nodes LIST        for a cluster's prefix: makes this node's directory. LIST has the new cluster's first nodes,
                                   each as ID[:ZONE[:WEIGHT]], between commas. --copies N (3) must also match the program
-    --accept-lag                  takes a cluster's shards although they have not reached --time, or lag the others
+    --accept-lag                  takes shards that have not reached --time, lag the others, or lack their journals
     --shards N                    for a cluster's backup from perdure 0.8 that has another number than 64
   verify BACKUP                   restores into TMPDIR until it has read all records, and keeps nothing; options as for restore
   times BACKUP                    the histories, positions and times that can be restored; takes --log-keys and --shards

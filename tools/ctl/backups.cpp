@@ -427,6 +427,8 @@ private:
         if (ec == errc::wrong_type)
             throw failure(exit_code::no,
                           a.backup + " holds another type than '" + a.type + "'; check the name");
+        if (ec == errc::acknowledged_data_lost)
+            throw failure(exit_code::no, a.backup + ": " + perdure::detail::explanation_of(ec));
         if (ec == errc::no_snapshot) {
             auto const all = ranges();
             bool const has_others =
@@ -445,6 +447,8 @@ private:
         }
         check(ec, "restoring " + a.backup + " into " + directory,
               "repeat the command, or use another backup");
+        if (done.lacks_journal)
+            std::cerr << a.backup << " may lack the commands in its node's journal\n";
         if (done.next_is_undated)
             std::cerr << "the next entries have no exact time, and may be older than --time; use "
                          "--position to get them\n";
@@ -544,7 +548,7 @@ private:
     {
         return complete_ms != 0 ? "All shards are complete up to " + inspect::time_text(complete_ms)
                                 : "It does not say how far its shards have come, so compare their "
-                                  "times; perdure 0.8 may have written it";
+                                  "times; perdure 0.8 has written it, or it lacks cluster/";
     }
 
     std::string lag_text() const
@@ -690,19 +694,34 @@ std::optional<std::string> read_shard(std::string const& place, arguments const&
     auto const shard = static_cast<std::uint32_t>(numbers[0]);
     auto const shards = static_cast<std::uint32_t>(numbers[1]);
     bool const is_s3 = place.starts_with(s3_scheme);
-    if (place != prefix + backup_name(shard, shards) ||
+    if (place != prefix + backup_name(shard, shards) || shard >= shards || shards > shards_max ||
         (is_s3 && prefix.find('/', s3_scheme.size()) == prefix.npos))
         return std::nullopt;
     auto const connect = is_s3 ? connector_of(in_s3(prefix)) : connector_of(in_directory(prefix));
     backup_survey survey(connect);
-    survey.read_journals([shard](std::uint32_t n) { return n == shard; });
+    // Only a lag shows that a whole journal is missing, and only the other shards show a lag.
+    auto const is_wanted = [shard](std::uint32_t n) { return n == shard; };
+    bool const wants_end = a.command != "times" && !a.position;
+    if (wants_end && survey.counts().contains(shards))
+        survey.read_shards(shards, to, is_wanted);
+    else
+        survey.read_journals(is_wanted);
+    std::string flaws;
     for (auto const& f : survey.faults()) {
         if (f.is_outage)
             check(f.cause, prefix + f.storage, check_place);
-        std::cerr << prefix << f.storage
-                  << " cannot be read, so the newest commands may be missing: " << f.cause.message()
-                  << '\n';
+        if (!f.storage.starts_with("shard-"))
+            flaws += '\n' + prefix + f.storage + " cannot be read: " + f.cause.message();
     }
+    if (std::ranges::contains(survey.lagging(to.unix_ms), shard))
+        flaws += "\nit lags, and is complete up to " +
+                 inspect::time_text(survey.shards()[shard].reached_ms);
+    if (!flaws.empty() && wants_end && !to.accepts_lag)
+        throw failure(exit_code::no,
+                      a.backup +
+                          " may lack commands; to take what it has, pass --accept-lag:" + flaws);
+    if (!flaws.empty())
+        std::cerr << a.backup << " may lack commands:" << flaws << '\n';
     return backup_reader(survey.storage_of(shard, shards, to.packing), a, to).run(true);
 }
 
@@ -748,10 +767,11 @@ std::string read_backup(arguments const& a)
                       a.backup +
                           " has no backup of a group or a durable state, nor of a cluster; "
                           "check the name. A cluster's backup from perdure 0.8 may need --shards");
-    require(a.id == 0 && a.nodes.empty() && a.copies == 0 && a.shards == 0 && !a.accepts_lag,
+    bool const is_group = names::is_of_group(histories.rbegin()->second); // It may be a shard.
+    require(a.id == 0 && a.nodes.empty() && a.copies == 0 && a.shards == 0 &&
+                (is_group || !a.accepts_lag),
             a.backup + " has no cluster, so it takes none of --node, --nodes, --copies, --shards "
                        "and --accept-lag");
-    bool const is_group = names::is_of_group(histories.rbegin()->second);
     if (auto text = is_group ? read_shard(with_slash(a.backup), a, to) : std::nullopt)
         return std::move(*text);
     if (is_s3)

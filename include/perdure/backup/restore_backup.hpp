@@ -92,6 +92,8 @@ inline std::vector<restorable_range> list_ranges(backup_storage& storage,
  *                    names it. wrong_key: the backup is encrypted, and `to` lacks its key.
  *                    wrong_log: the objects belong to several logs, or the backup has forked, and `to`
  *                    names no history. wrong_type: see restore_point::type.
+ *                    acknowledged_data_lost: it is one shard of a cluster, and lacks the newest
+ *                    commands; use restore_shards(), or see restore_point::accepts_lag.
  *                    unavailable: the running backup has removed needed objects six times. The errors of the storage and
  *                    the system.
  */

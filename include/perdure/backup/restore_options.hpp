@@ -38,6 +38,7 @@ struct restore_point {
     bool continues_backup = false;
     /// Lets restore_shards() continue although some shards may lack commands: their backups have not
     /// reached `unix_ms`, or lag the others by over two minutes. restored_shards::lagging names them.
+    /// It also lets a restore do without the journals, which have a cluster's newest commands.
     bool accepts_lag = false;
 };
 
@@ -58,6 +59,9 @@ struct restored_backup {
     /// The first restored record whose time is after the wanted one, or 0. A clock went back after
     /// it, so later records have earlier times. To leave it out, restore by position.
     position first_late = 0;
+    /// This is a shard whose newest commands may be in a node's journal, which was not read. Such a
+    /// restore fails without restore_point::accepts_lag.
+    bool lacks_journal = false;
 };
 
 /// The result of restore_shards().

@@ -243,6 +243,7 @@ public:
         if (round.renews && !has_changed_storage())
             storage_->renew(unrenewed);
         describe(files, *now.state, round.last, ec);
+        manifest_.has_journal = manifest_.has_journal || round.has_journal;
         if (!ec)
             store_manifest(ec);
         if (!ec && round.part) {
@@ -283,6 +284,7 @@ public:
         r.distrusts = std::exchange(distrusts_, false);
         r.is_unfenced = storage_->is_unfenced();
         r.was_emptied = storage_->was_emptied();
+        r.has_journal = stored_ && stored_->has_journal;
         r.has_renewed = has_changed_storage();
         if (error_code ignored; r.has_renewed)
             seen_lock_ = storage_->lock(ignored);

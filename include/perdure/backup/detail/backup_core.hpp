@@ -49,6 +49,7 @@ struct backup_round {
     std::shared_ptr<outgoing_part> part;
     position last = 0;   ///< The last record before that part, whether it was sent or skipped.
     bool renews = false; ///< The lease needs a change of the storage, even if there is no work.
+    bool has_journal = false; ///< See backup_manifest.
 
     struct result {
         bool sent = false;             ///< The storage has the part.
@@ -60,6 +61,7 @@ struct backup_round {
         bool is_unfenced = false;    ///< See backup_storage.
         bool was_emptied = false;    ///< See backup_storage.
         bool has_renewed = false;    ///< The storage has changed, which renews a lease.
+        bool has_journal = false;    ///< The stored manifest says so.
         std::uint64_t bytes = 0, shortened = 0;
         std::optional<std::set<std::uint32_t>> needed_keys{}; ///< See backup_status.
         error_code trouble{}; ///< A fault that has not stopped the records.
@@ -80,7 +82,8 @@ struct backup_round {
  *   3. each part begins after those in the storage (checked in every build);
  *   4. one read and one job run at a time, and beside them only renewals;
  *   5. the storage is claimed only after all checks, so a refused opening changes nothing;
- *   6. a part is held only if it continues a state that the storage alone can restore.
+ *   6. a part is held only if it continues a state that the storage alone can restore;
+ *   7. and only after the storage's manifest has warned restores of the journal.
  */
 class backup_core {
 public:
@@ -118,7 +121,11 @@ public:
     // -- inputs
 
     /// Whether a journal takes the new records.
-    void allow_holding(bool allows) noexcept { may_hold_ = allows; }
+    void allow_holding(bool allows) noexcept
+    {
+        wants_round_ = wants_round_ || (allows && !may_hold_ && !has_journal_);
+        may_hold_ = allows;
+    }
     /// The journal has these records.
     void on_journaled(position_range records)
     {
@@ -226,6 +233,7 @@ public:
         status_.first = r.restorable.first;
         status_.first_unix_ms = r.restorable.first_unix_ms;
         stored_ = r.restorable;
+        has_journal_ = has_journal_ || r.has_journal;
         update_last();
         if (r.awaits_records)
             send_to_ = (std::max)(send_to_, wanted_);
@@ -292,8 +300,8 @@ private:
 
     bool is_holding() const
     {
-        return may_hold_ && last_ >= send_to_ && last_ != 0 && stored_.last == last_ &&
-               !outgoing_ && pending_.size() == 1 &&
+        return may_hold_ && has_journal_ && last_ >= send_to_ && last_ != 0 &&
+               stored_.last == last_ && !outgoing_ && pending_.size() == 1 &&
                pending_.front().positions.first == last_ + 1 &&
                pending_.front().bytes.size() < part_bytes_;
     }
@@ -363,7 +371,7 @@ private:
         else if (has_only_skipped())
             last_ = read_;
         busy_ = true;
-        return backup_round{outgoing_, last_, must_renew_};
+        return backup_round{outgoing_, last_, must_renew_, may_hold_};
     }
 
     std::chrono::nanoseconds every_;
@@ -388,6 +396,7 @@ private:
     restorable_range stored_;
     position_range journaled_{1, 0};
     bool may_hold_ = false;
+    bool has_journal_ = false; ///< As in the stored manifest.
     backup_status status_;
     error_code unread_; ///< Why the last read has failed.
     bool reading_ = false, read_failed_ = false;

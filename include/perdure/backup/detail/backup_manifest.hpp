@@ -8,10 +8,12 @@
 #include <perdure/backup/detail/retention_clock.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/sealed_bytes.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
@@ -34,6 +36,12 @@ struct backup_manifest {
     static constexpr std::string_view prefix = "manifest-";
     /// A larger object is taken for damaged, and is not read.
     static constexpr std::uint64_t bytes_max = 16U << 20;
+
+    /// Takes the place of the state's type if there is a journal, which perdure 0.8 would ignore. No
+    /// log can have so long a type, so a restore by that release fails. Its leader only overwrites it.
+    static constexpr std::string_view type_for_older_readers =
+        "a shard whose newest commands are in a journal, which needs perdure 0.9";
+    static_assert(type_for_older_readers.size() > wal_format::type_bytes_max);
 
     manifest state{};
     epoch_history epochs{};
@@ -58,6 +66,9 @@ struct backup_manifest {
     /// When this history took the place of an older one. 0: it did not.
     std::uint64_t began_ms = 0;
     retention_clock clock{};
+    /// A journal may have newer records of this shard: see backup_tail.hpp. It is stored before the
+    /// first such record. It then stays, because a former leader cannot know what its successor holds.
+    bool has_journal = false;
 
     friend bool operator==(backup_manifest const&, backup_manifest const&) = default;
 
@@ -99,10 +110,15 @@ struct backup_manifest {
         byte_writer out(bytes);
         out.bytes(as_bytes(magic));
         out.u16(major_version);
-        bool const has_pauses = !clock.pauses.empty();
-        bool const is_extended = has_pauses || !facts.empty() || began_ms != 0;
-        out.u16(has_pauses ? std::uint16_t{2} : std::uint16_t{is_extended});
-        out.sized_bytes(manifest_format::encode(state));
+        int const minor = has_journal                       ? 3
+                          : !clock.pauses.empty()           ? 2
+                          : !facts.empty() || began_ms != 0 ? 1
+                                                            : 0;
+        out.u16(static_cast<std::uint16_t>(minor));
+        auto shown = state;
+        if (has_journal)
+            shown.type = type_for_older_readers;
+        out.sized_bytes(manifest_format::encode(shown));
         epochs.encode(bytes);
         out.sized_text(owner);
         out.u8(encrypted ? 1 : 0);
@@ -112,7 +128,7 @@ struct backup_manifest {
             out.sized_text(name);
             out.u64(at);
         }
-        if (is_extended) {
+        if (minor >= 1) {
             out.u64(began_ms);
             out.u32(static_cast<std::uint32_t>(facts.size()));
         }
@@ -122,11 +138,15 @@ struct backup_manifest {
             out.u64(f.unix_ms);
             out.u8(static_cast<std::uint8_t>((f.has_log_keys ? 1 : 0) | (f.closes_gap ? 2 : 0)));
         }
-        if (has_pauses)
+        if (minor >= 2)
             out.u32(static_cast<std::uint32_t>(clock.pauses.size()));
         for (auto const& p : clock.pauses) {
             out.u64(p.from);
             out.u64(p.to);
+        }
+        if (has_journal) {
+            out.u8(1);
+            out.sized_text(state.type);
         }
         out.u32(crc32c(bytes));
         return bytes;
@@ -135,19 +155,10 @@ struct backup_manifest {
     /// @par Errors  truncated, bad_magic, checksum_mismatch, unsupported_version, malformed.
     static backup_manifest decode(std::span<std::byte const> bytes, error_code& ec)
     {
-        ec = {};
-        if (bytes.size() < magic.size() + 8)
-            ec = errc::truncated;
-        else if (as_text(bytes.first(magic.size())) != magic)
-            ec = errc::bad_magic;
-        else if (byte_reader(bytes.last(4)).u32() != crc32c(bytes.first(bytes.size() - 4)))
-            ec = errc::checksum_mismatch;
-        else if (byte_reader(bytes.subspan(magic.size())).u16() != major_version)
-            ec = errc::unsupported_version;
+        auto const sealed = unseal(bytes, magic, major_version, ec);
         if (ec)
             return {};
-        // A newer minor version only appends fields.
-        byte_reader in(bytes.subspan(magic.size() + 4, bytes.size() - magic.size() - 8));
+        byte_reader in(sealed.fields);
         backup_manifest m;
         m.state = manifest_format::decode(in.bytes(in.u32()), ec);
         m.epochs = epoch_history::decode(in);
@@ -158,7 +169,7 @@ struct backup_manifest {
             std::string const name(in.sized_text(in.remaining()));
             m.snapshots[name] = in.u64();
         }
-        auto const minor = byte_reader(bytes.subspan(magic.size() + 2)).u16();
+        auto const minor = sealed.minor_version;
         if (minor >= 1) {
             m.began_ms = in.u64();
             for (auto count = in.u32(); count != 0 && in.ok(); --count) {
@@ -176,6 +187,10 @@ struct backup_manifest {
                 (!pauses.empty() && p.from < pauses.back().to))
                 in.fail();
             pauses.push_back(p);
+        }
+        if (minor >= 3 && in.u8() != 0) {
+            m.has_journal = true;
+            m.state.type = in.sized_text(in.remaining());
         }
         if (!ec && !in.ok())
             ec = errc::malformed;

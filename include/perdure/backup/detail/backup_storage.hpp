@@ -64,6 +64,8 @@ public:
     virtual bool lists_unlocked() const = 0;
     /// Lists all objects for reading. It needs no open().
     virtual std::vector<stored_object> list(error_code&) = 0;
+    /// Whether list() also has a shard's records from its cluster's journals: see backup_overlay.
+    virtual bool lists_journals() const = 0;
     /// Returns how many of the first ones are gone.
     virtual std::size_t remove(std::span<std::string const> names, error_code&) = 0;
 
@@ -177,6 +179,13 @@ public:
         return ec ? std::vector<stored_object>() : backend_.list(ec);
     }
     bool lists_unlocked() const override { return is_own; }
+    bool lists_journals() const override
+    {
+        if constexpr (requires { has_found_journals(backend_); })
+            return has_found_journals(backend_);
+        else
+            return false;
+    }
     std::vector<stored_object> list(error_code& ec) override
     {
         if constexpr (is_own)

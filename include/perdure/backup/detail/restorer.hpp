@@ -98,6 +98,8 @@ public:
         auto const listed = parts_;
         find_records(ec);
         if (!ec)
+            check_journal(listed, ec);
+        if (!ec)
             draft_.begin(ec);
         copy_snapshots(ec);
         if (!ec && is_timed())
@@ -370,6 +372,26 @@ private:
         if (!has_next && has_later && done_.unix_ms != to_.unix_ms)
             need(next);
         done_.next_is_undated = next == undated_ && next <= to_.last;
+    }
+
+    /// A shard's own storage proves only the states before its end, because a journal continues it.
+    void check_journal(log_parts const& listed, error_code& ec)
+    {
+        if (!manifest_ || !manifest_->has_journal || from_.lists_journals())
+            return;
+        position end = listed.empty() ? 0 : listed.rbegin()->second.last;
+        if (!listed_snapshots_.empty() && listed_snapshots_.front().at > end)
+            end = listed_snapshots_.front().at - 1;
+        done_.lacks_journal =
+            to_.last > end && (!is_timed() || (std::max)(done_.records.last, dated_) >= end);
+        if (done_.lacks_journal && !to_.accepts_lag)
+            ec = explained(
+                errc::acknowledged_data_lost,
+                "a node's journal may have commands of this shard after entry " +
+                    std::to_string(end) +
+                    "; restore the cluster's whole prefix, with cluster/ and all node-*/. "
+                    "To do without them, set restore_point::accepts_lag, or pass "
+                    "--accept-lag to perdure-ctl");
     }
 
     /// Finds the last record that is wanted, and how far the parts reach back from there without a gap.

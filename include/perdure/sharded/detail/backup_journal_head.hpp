@@ -8,6 +8,7 @@
 #include <perdure/backup/detail/backup_tail.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/sealed_bytes.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -80,19 +81,10 @@ struct journal_head {
     /// @par Errors  truncated, bad_magic, checksum_mismatch, unsupported_version, malformed.
     static journal_head decode(std::span<std::byte const> bytes, error_code& ec)
     {
-        ec = {};
-        if (bytes.size() < size_at + 8)
-            ec = errc::truncated;
-        else if (as_text(bytes.first(magic.size())) != magic)
-            ec = errc::bad_magic;
-        else if (byte_reader(bytes.last(4)).u32() != crc32c(bytes.first(bytes.size() - 4)))
-            ec = errc::checksum_mismatch;
-        else if (byte_reader(bytes.subspan(magic.size())).u16() != major_version)
-            ec = errc::unsupported_version;
+        byte_reader in(unseal(bytes, magic, major_version, ec).fields);
         if (ec)
             return {};
-        // A newer minor version only appends fields.
-        byte_reader in(bytes.subspan(size_at + 4, bytes.size() - size_at - 8));
+        in.skip(4); // The head's size.
         journal_head head{in.u64()};
         for (auto count = in.u32(); count != 0 && in.ok(); --count) {
             auto& w = head.watermarks[in.u32()];

@@ -87,11 +87,17 @@ class backup_overlay {
 public:
     /// @param runs  were read before, because a journal drops a run after the storage has got it
     /// @param keys  to cut a run that overlaps a part. May be null.
+    /// @param has_index  the cluster's index was found, which names the journals
     backup_overlay(std::unique_ptr<backup_storage> storage, std::vector<backup_run> runs,
-                   std::shared_ptr<log_encryption const> keys)
-        : storage_(std::move(storage)), runs_(std::move(runs)), keys_(std::move(keys))
+                   std::shared_ptr<log_encryption const> keys, bool has_index)
+        : storage_(std::move(storage)),
+          runs_(std::move(runs)),
+          keys_(std::move(keys)),
+          has_index_(has_index)
     {
     }
+
+    friend bool has_found_journals(backup_overlay const& o) noexcept { return o.has_index_; }
 
     struct object {
         backup_object from;
@@ -196,6 +202,7 @@ private:
     std::unique_ptr<backup_storage> storage_;
     std::vector<backup_run> runs_;
     std::shared_ptr<log_encryption const> keys_;
+    bool has_index_;
     std::map<std::string, stored_object> listed_;
     std::map<std::string, shared_bytes> parts_; ///< From the runs. Null if they were not loaded.
 };

@@ -100,7 +100,8 @@ public:
                               log_packing const& packing) const
     {
         return {connect_(backup_name(n, count)),
-                runs_.contains(n) ? runs_.at(n) : std::vector<backup_run>(), packing.encryption};
+                runs_.contains(n) ? runs_.at(n) : std::vector<backup_run>(), packing.encryption,
+                counts().contains(count) && !index_.journals.empty()};
     }
 
     /// The highest one of any shard.

@@ -115,13 +115,16 @@ restored_shards restore_node(World const& world, sharded_options const& options,
         auto const path = found.path + '/' + name_of_group(n);
         auto const& shard = done.share[n] =
             restore_directory(storage, path, to, world.entropy(), ec, files, options.self);
-        check(ec, restoring_text(n, options.shards));
+        check(ec, shard.lacks_journal ? "restoring " + backup_name(n, options.shards)
+                                      : restoring_text(n, options.shards));
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
         if (shard.next_is_undated && done.complete_unix_ms != 0) {
             if (!to.accepts_lag)
                 refuse_lag({n}, "does not know which of its commands came before the wanted time");
             insert_node(done.lagging, n);
         }
+        if (shard.lacks_journal)
+            insert_node(done.lagging, n);
         if (progress)
             progress(n, shard);
     }
