@@ -59,7 +59,7 @@ if [[ ${1:-} != --store ]]; then
 fi
 if [[ ${1:-} == --quick ]]; then # tests/full.sh runs the tutorials that are unchanged.
     changed=$(git diff --name-only --no-renames "$commit" -- 'examples/1_tutorial/*.cpp' | sed 's/.*\//|/; s/\.cpp$//' | tr -d '\n')
-    options=(--filter "^stored/|^upgrade/(rolling_|client_members|detector_members|digests)|^example/1_tutorial/(counter$changed)")
+    options=(--filter "^stored/|^upgrade/(rolling_(?!backup)|client_members|detector_members|digests)|^example/1_tutorial/(counter$changed)")
 fi
 mapfile -t versions < <(released_commits | cut -d ' ' -f 2)
 exec python3 -B tests/released/check.py --commit "$commit" --versions "${versions[@]}" "${options[@]}" </dev/null

@@ -6,7 +6,7 @@
 stored   tests/data/released/VERSION/formats.tar.xz has a directory for each program of tests/released/data that ran with that
          release. Today's build of the program reads it.
 upgrade  The same programs run with the last release's build and today's. One writes and the other reads, in both directions.
-         Programs named *_members run as three processes of both builds, and rolling_upgrade.py drives those named rolling_*.
+         Programs named *_members run as three processes of both builds, and rolling_*.py drive those named rolling_*.
 example  The last release's examples are built by their own CMake files, and run.
 
 Today's programs link the engines of build/dev, which this script only reads. It builds all else in empty directories, so only the
@@ -30,6 +30,7 @@ import time
 import xml.etree.ElementTree
 from collections.abc import Iterator
 
+import rolling_backup
 import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
@@ -212,7 +213,8 @@ def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathli
 def check_upgrades(names: list[str], released: pathlib.Path, today: pathlib.Path) -> Results:
     def run(name: str) -> str:
         if name.startswith("rolling_"):
-            return rolling_upgrade.upgrade(name, released, today, work / "upgrade" / name, own_host())
+            upgrade = rolling_backup.upgrade if name == "rolling_backup" else rolling_upgrade.upgrade
+            return upgrade(name, released, today, work / "upgrade" / name, own_host())
         return exchange(name, released, today, work / "upgrade" / name) or exchange(name, today, released, work / "back" / name)
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # The programs mostly wait.

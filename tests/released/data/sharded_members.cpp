@@ -7,11 +7,14 @@
 #include "encryption.hpp"
 #include "ledger_nodes.hpp"
 #include <perdure/sharded/backup.hpp>
-#include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/sharded/detail/node_message.hpp>
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <span>
 #include <string>
 
 namespace asio = boost::asio;
@@ -19,6 +22,9 @@ namespace asio = boost::asio;
 namespace {
 
 constexpr std::uint64_t accounts_each = 60;
+
+template <class Point>
+constexpr bool reads_journals = requires(Point to) { to.accepts_lag; };
 
 /// Node 3 begins without copies.
 perdure::sharded_options options(std::string const& directory, unsigned first_port)
@@ -29,13 +35,6 @@ perdure::sharded_options options(std::string const& directory, unsigned first_po
     o.moves_max = 1;
     o.storage.log.packing = encrypted_packing();
     return o;
-}
-
-auto storage(std::string const& directory)
-{
-    return [directory](std::string const& shard) {
-        return perdure::directory_backend(perdure::posix_files<>(), directory + "/backup/" + shard);
-    };
 }
 
 asio::awaitable<void> until(auto holds)
@@ -79,22 +78,34 @@ bool has_a_copy(std::string const& directory)
     return false;
 }
 
+/// Whether this node's file has a map in which a shard moves. Its status would not do: a node stores
+/// its map a moment after it acts on it, and may get a newer one while it opens.
+bool has_stored_move(std::string const& directory)
+{
+    constexpr std::size_t front = 16, checksum = 4; // See docs/formats/sharded.md.
+    auto const file = read_file(own_directory(directory) + "/map");
+    auto const map = perdure::detail::node_message::decode<perdure::detail::shard_map>(
+        std::span(file).subspan(front, file.size() - front - checksum));
+    return std::ranges::any_of(map.value().shards,
+                               [](auto const& g) { return g.identity != 0 && !g.is_settled(); });
+}
+
 asio::awaitable<void> crash_in_a_move(asio::io_context& io, std::string directory)
 {
     ledger_node node(io, options(directory, 7000));
     co_await node.async_open();
     co_await book(node, false);
     co_await meet(directory, "booked", {});
-    // A backup begins by storing all in the shards' own storages, and perdure 0.8 restores only those.
-    perdure::sharded_backup const copy(io, node, storage(directory),
+    perdure::sharded_backup const copy(io, node, backup_in(directory),
                                        {.every = std::chrono::milliseconds(1)});
     co_await until([&] { return is_backed_up(copy, directory); });
 
-    // Node 3 crashes as soon as a copy begins to arrive, so the remaining moves cannot end.
+    // Node 3 crashes as soon as it has stored a move whose copy arrives, so the remaining moves cannot end.
     if (this_member().self == 3) {
         expect(!has_a_copy(own_directory(directory)), "node 3 has a copy from the start");
         co_await node.async_set_weight(3, 1000);
-        co_await until([&] { return has_a_copy(own_directory(directory)); });
+        co_await until(
+            [&] { return has_a_copy(own_directory(directory)) && has_stored_move(directory); });
         expect(node.status().misplaced != 0, "the moves have ended too early");
         write_file(directory + "/cut", {});
     } else {
@@ -108,18 +119,26 @@ asio::awaitable<void> restore(asio::io_context& io, std::string directory)
     // The first nodes of a restored cluster need one release, so each process restores all shards.
     auto how = options(directory + "/restored", 7010);
     how.nodes = {{how.self, address_of(how.self, 7010)}};
-    perdure::restore_shards(io, how, storage(directory), {.packing = encrypted_packing()});
+    try {
+        perdure::restore_shards(io, how, backup_in(directory), {.packing = encrypted_packing()});
+    } catch (boost::system::system_error const& e) {
+        // perdure 0.8 reads no journals, so it must refuse a backup that has them.
+        if (reads_journals<perdure::restore_point> || e.code() != perdure::errc::wrong_type ||
+            !std::filesystem::exists(directory + "/backup/cluster"))
+            throw;
+        co_return;
+    }
     ledger_node node(io, how);
     co_await node.async_open();
     co_await book(node, true);
-    co_await meet(directory, "restore compared", {});
 }
 
 asio::awaitable<void> finish_moves(asio::io_context& io, std::string directory)
 {
+    co_await meet(directory, "restore compared", {});
+    expect(this_member().self != 3 || has_stored_move(directory), "the stored map has no move");
     ledger_node node(io, options(directory, 7000));
     co_await node.async_open();
-    expect(this_member().self != 3 || node.status().moves != 0, "the stored map has no move");
     co_await book(node, true);
     co_await until([&] {
         auto const status = node.status();
