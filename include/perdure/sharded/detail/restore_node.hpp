@@ -202,7 +202,10 @@ restored_shards restore_node(World const& world, sharded_options const& options,
                                             : connect("");
         auto shard =
             restore_directory(*storage, path, point, world.entropy(), ec, files, options.self);
-        check(ec, old.is_cluster ? restoring_text(n, old.shards) : "restoring the state's backup");
+        check(ec, old.is_cluster && !shard.lacks_journal ? restoring_text(n, old.shards)
+                                                         : "restoring the state's backup");
+        if (shard.lacks_journal)
+            insert_node(done.lagging, n);
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
         if (shard.next_is_undated && old.is_cluster && done.complete_unix_ms != 0) {
             if (!to.accepts_lag)
