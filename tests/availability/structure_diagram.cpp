@@ -241,6 +241,50 @@ TEST_CASE("diagram: says what it cannot hold", "[availability]")
     CHECK(diagram(tree).evaluate().yes > 0);
 }
 
+TEST_CASE("diagram: an order that a limit has stopped continues with right results", "[availability]")
+{
+    // The pairs form a ring with chords, so no order fits into the first limit of the race.
+    constexpr std::size_t events = 26;
+    fault_tree tree;
+    std::vector<fault_tree::node> x, pairs;
+    std::vector<std::uint32_t> masks;
+    for (std::size_t i = 0; i < events; ++i) {
+        x.push_back(tree.add_event("x" + std::to_string(i), 0.5));
+    }
+    for (std::size_t const step : {1U, 5U, 11U}) {
+        for (std::size_t i = 0; i < events; ++i) {
+            auto const j = (i + step) % events;
+            pairs.push_back(tree.all_of(std::vector{x[i], x[j]}));
+            masks.push_back(1U << i | 1U << j);
+        }
+    }
+    // The limit interrupts a threshold, or the conjunction of two smaller ones.
+    bool const is_split = GENERATE(false, true);
+    auto const third = static_cast<std::ptrdiff_t>(events);
+    auto const part = [&](std::ptrdiff_t first) {
+        return tree.at_least(5, std::vector(pairs.begin() + first, pairs.begin() + first + third));
+    };
+    tree.set_top(is_split ? tree.all_of(std::vector{part(0), part(third), part(2 * third)})
+                          : tree.at_least(12, pairs));
+    diagram const solved(tree);
+    REQUIRE(solved.nodes() > detail::compiler::first_limit);
+
+    // With certain events, the chance is the function's value.
+    for (std::uint32_t n = 1; n != 100; ++n) {
+        auto const bits = n * 0x9e3779b9U >> 6;
+        std::vector<chance> certain;
+        for (std::size_t i = 0; i < events; ++i) {
+            certain.push_back((bits >> i & 1) != 0 ? chance(1, 0) : chance(0, 1));
+        }
+        int counts[3] = {};
+        for (std::size_t i = 0; i < masks.size(); ++i) {
+            counts[i / events] += (bits & masks[i]) == masks[i] ? 1 : 0;
+        }
+        CHECK((solved.evaluate(certain).yes == 1) ==
+              (is_split ? std::ranges::min(counts) >= 5 : counts[0] + counts[1] + counts[2] >= 12));
+    }
+}
+
 TEST_CASE("diagram: nodes that no gate needs any more take no room", "[availability]")
 {
     // An odd number of events is an odd number of thresholds that are reached: 820 nodes in the end, and one large function

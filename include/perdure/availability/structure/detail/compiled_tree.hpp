@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <stdexcept>
@@ -163,8 +164,15 @@ private:
     /// One order and how far it came under the last limit.
     struct racer {
         std::vector<std::uint32_t> order;
+        std::unique_ptr<gate_joiner> joiner{}; ///< Null if it must start again.
         std::size_t gates_done = 0;
         std::size_t nodes = 0; ///< when that gate was done
+
+        [[nodiscard]] bool is_ahead_of(racer const& other) const
+        {
+            return gates_done != other.gates_done ? gates_done > other.gates_done
+                                                  : nodes < other.nodes;
+        }
     };
 
     /// Tries every order with few nodes allowed, then the ones that came furthest with more.
@@ -182,53 +190,68 @@ private:
             if (limit > nodes_max_ / 2) { // a round just below the last one would be for nothing
                 limit = nodes_max_;
             }
-            std::optional<decision_diagram> best;
-            decision_diagram::edge best_edge = 0;
-            std::vector<std::uint32_t> const* best_order = nullptr;
-            for (auto& x : racers) {
-                // Another one must be much better to be worth its time.
-                decision_diagram d(best ? best->nodes().size() / 2 : limit);
-                auto const edge = build(d, r, gates, x, limit == nodes_max_);
-                if (!d.exceeded()) {
-                    best = std::move(d);
-                    best_edge = edge;
-                    best_order = &x.order;
-                    if (limit > first_limit) {
-                        break;
-                    }
-                }
-            }
-            if (best) {
-                keep(*best, best_edge, *best_order, leaves, u);
+            if (auto const* const best = run_round(racers, r, gates, limit)) {
+                keep(best->joiner->diagram(), best->joiner->last(), best->order, leaves, u);
                 return;
             }
             if (limit == nodes_max_) {
                 throw std::length_error("the diagram of " + described(root) + " needs more than " +
                                         std::to_string(nodes_max_) + " nodes (nodes_max)");
             }
-            std::ranges::stable_sort(racers, [](racer const& a, racer const& b) {
-                return a.gates_done != b.gates_done ? a.gates_done > b.gates_done
-                                                    : a.nodes < b.nodes;
-            });
+            std::ranges::stable_sort(racers, &racer::is_ahead_of);
             racers.resize(std::min<std::size_t>(racers.size(), 2));
         }
     }
 
-    decision_diagram::edge build(decision_diagram& d, region const& r,
-                                 std::vector<std::uint32_t> const& gates, racer& x, bool collect)
+    /// Returns the winner; null if no order has finished. Only the one in front keeps its nodes,
+    /// so all diagrams together stay within nodes_max.
+    racer const* run_round(std::vector<racer>& racers, region const& r,
+                           std::vector<std::uint32_t> const& gates, std::size_t limit)
     {
-        gate_joiner join(d, r, x.order, collect);
-        x.gates_done = 0;
-        for (std::uint32_t i = 0; i < gates.size(); ++i) {
-            auto const& gate = formula_.gate_at(gates[i]);
-            join(i, gate);
-            if (d.exceeded()) {
-                break;
+        racer* front = nullptr;
+        bool has_winner = false;
+        auto allowed = limit;
+        for (auto& x : racers) {
+            bool const has_finished = advance(x, r, gates, allowed, limit == nodes_max_);
+            if (has_finished && limit > first_limit) {
+                return &x;
             }
-            x.gates_done = i + 1;
-            x.nodes = d.nodes().size();
+            if (has_finished || (!has_winner && limit != nodes_max_ &&
+                                 (front == nullptr || x.is_ahead_of(*front)))) {
+                if (auto* const passed = std::exchange(front, &x)) {
+                    passed->joiner.reset();
+                }
+            } else {
+                x.joiner.reset();
+            }
+            // Another order must be much better to be worth its time. As each gets half as many
+            // nodes as the one before, all together take no longer than the winner.
+            has_winner = has_winner || has_finished;
+            if (has_winner) {
+                allowed = (has_finished ? x.nodes : allowed) / 2;
+            }
         }
-        return join.last();
+        return has_winner ? front : nullptr;
+    }
+
+    /// Continues with the gate at which the last limit has stopped it. Returns whether all are done.
+    bool advance(racer& x, region const& r, std::vector<std::uint32_t> const& gates,
+                 std::size_t limit, bool collect)
+    {
+        if (!x.joiner) {
+            x.joiner = std::make_unique<gate_joiner>(r, x.order);
+            x.gates_done = 0;
+        }
+        auto& join = *x.joiner;
+        join.allow(limit, collect);
+        for (; x.gates_done < gates.size(); ++x.gates_done) {
+            join(static_cast<std::uint32_t>(x.gates_done), formula_.gate_at(gates[x.gates_done]));
+            if (join.diagram().exceeded()) {
+                return false;
+            }
+            x.nodes = join.diagram().nodes().size();
+        }
+        return true;
     }
 
     /// Copies what the edge reaches, in its order.
@@ -236,7 +259,7 @@ private:
               std::vector<std::uint32_t> const& order, std::vector<std::uint32_t> const& leaves,
               compiled_tree::unit& u)
     {
-        auto const& nodes = d.nodes();
+        auto const nodes = d.nodes();
         std::vector<std::uint32_t> place(nodes.size());
         place[edge >> 1] = 1;
         for (auto i = edge >> 1; i > 0; --i) { // parents come after their children

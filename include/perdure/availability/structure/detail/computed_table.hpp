@@ -4,9 +4,14 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_DETAIL_COMPUTED_TABLE_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_DETAIL_COMPUTED_TABLE_HPP
 
+#include <perdure/detail/page_array.hpp>
+#include <perdure/detail/prefetch.hpp>
+
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <vector>
+#include <span>
+#include <utility>
 
 namespace perdure::availability::detail {
 
@@ -16,8 +21,6 @@ inline std::uint32_t mix(std::uint32_t a, std::uint32_t b, std::uint32_t c)
     std::uint64_t x = a * 0x9e3779b97f4a7c15ULL;
     x ^= b * 0xc2b2ae3d27d4eb4fULL;
     x ^= c * 0x165667b19e3779f9ULL;
-    x ^= x >> 29;
-    x *= 0xbf58476d1ce4e5b9ULL;
     return static_cast<std::uint32_t>(x >> 32);
 }
 
@@ -30,10 +33,12 @@ inline std::uint32_t mix(std::uint32_t a, std::uint32_t b, std::uint32_t c)
 class computed_table {
 public:
     /// @param never    a first word that is never looked up
-    explicit computed_table(std::uint32_t never)
-        : entries_(std::size_t{1} << 10, entry{never, 0, 0, 0})
+    explicit computed_table(std::uint32_t never) : entries_(blank(256, never)), never_(never) {}
+
+    /// For a find() that comes after other work. A large table misses the processor's caches.
+    void prefetch(std::uint32_t a, std::uint32_t b, std::uint32_t c) const noexcept
     {
-        never_ = never;
+        perdure::detail::prefetch_for_write(&entries_[mix(a, b, c) & (entries_.size() - 1)]);
     }
 
     [[nodiscard]] std::uint32_t const* find(std::uint32_t a, std::uint32_t b, std::uint32_t c) const
@@ -57,11 +62,19 @@ private:
         std::uint32_t a, b, c, result;
     };
 
-    void grow()
+    using entry_array = perdure::detail::page_array<entry>;
+
+    static entry_array blank(std::size_t size, std::uint32_t never)
     {
-        std::vector<entry> old(2 * entries_.size(), entry{never_, 0, 0, 0});
-        old.swap(entries_);
-        for (auto const& e : old) {
+        entry_array all(size);
+        std::fill_n(all.data(), size, entry{never, 0, 0, 0});
+        return all;
+    }
+
+    [[gnu::noinline]] void grow()
+    {
+        auto const old = std::exchange(entries_, blank(2 * entries_.size(), never_));
+        for (auto const& e : std::span(old.data(), old.size())) {
             if (e.a != never_) {
                 entries_[mix(e.a, e.b, e.c) & (entries_.size() - 1)] = e;
             }
@@ -69,7 +82,7 @@ private:
         remembered_ = 0;
     }
 
-    std::vector<entry> entries_;
+    entry_array entries_;
     std::uint32_t never_;
     std::size_t remembered_ = 0;
 };

@@ -5,6 +5,7 @@
 #define PERDURE_AVAILABILITY_STRUCTURE_DETAIL_DECISION_DIAGRAM_HPP
 
 #include <perdure/availability/structure/detail/computed_table.hpp>
+#include <perdure/detail/page_array.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -24,7 +25,8 @@ namespace perdure::availability::detail {
  *  as one construction, and what is worth keeping is copied out.
  *
  *  Once more than `nodes_max` nodes exist, operations stop working and exceeded() says so; what they return is then
- *  meaningless. (Exceptions would cost nothing here either, but this is the normal way in which an order loses a race.)
+ *  meaningless. After allow() has raised the limit, the same operation continues from the results that it has remembered.
+ *  (Exceptions would cost nothing here either, but this is the normal way in which an order loses a race.)
  *
  *  @par Source     Bryant, "Graph-based algorithms for Boolean function manipulation", IEEE Trans. Computers 35(8), 1986;
  *                  Brace, Rudell, Bryant, "Efficient implementation of a BDD package", DAC 1990.
@@ -43,27 +45,30 @@ public:
         std::uint32_t next; ///< in its bucket
     };
 
-    explicit decision_diagram(std::size_t nodes_max) : nodes_max_(nodes_max)
+    explicit decision_diagram(std::size_t nodes_max)
+        : nodes_max_(nodes_max), nodes_(256), buckets_(nodes_.size())
     {
-        nodes_.push_back({terminal_level, yes, yes, 0});
-        buckets_.assign(1U << 10, 0);
+        nodes_[0] = {terminal_level, yes, yes, 0};
+        hang();
     }
 
-    [[nodiscard]] bool exceeded() const { return nodes_.size() > nodes_max_; }
-    [[nodiscard]] std::vector<node> const& nodes() const { return nodes_; }
+    void allow(std::size_t nodes_max) { nodes_max_ = nodes_max; }
+    [[nodiscard]] bool exceeded() const { return size_ > nodes_max_; }
+    /// Valid until the next node is made.
+    [[nodiscard]] std::span<node const> nodes() const { return {nodes_.data(), size_}; }
     [[nodiscard]] std::uint32_t level(edge e) const { return nodes_[e >> 1].level; }
 
     /// Frees every node that none of these edges reaches, and gives them the numbers that they have afterwards. All other
     /// edges lose their meaning. O(nodes).
     void keep_only(std::initializer_list<std::span<edge>> kept)
     {
-        std::vector<std::uint32_t> place(nodes_.size());
+        std::vector<std::uint32_t> place(size_);
         for (auto const edges : kept) {
             for (edge const e : edges) {
                 place[e >> 1] = 1;
             }
         }
-        for (std::size_t i = nodes_.size(); i-- > 1;) { // parents come after their children
+        for (std::size_t i = size_; i-- > 1;) { // parents come after their children
             if (place[i] != 0) {
                 place[nodes_[i].high >> 1] = place[nodes_[i].low >> 1] = 1;
             }
@@ -71,18 +76,18 @@ public:
         place[0] = 0;
         std::uint32_t count = 1;
         auto const moved = [&](edge e) { return place[e >> 1] << 1 | (e & 1); };
-        for (std::size_t i = 1; i < nodes_.size(); ++i) {
+        for (std::size_t i = 1; i < size_; ++i) {
             if (place[i] != 0) {
                 auto const& n = nodes_[i];
                 nodes_[count] = {n.level, moved(n.high), moved(n.low), 0};
                 place[i] = count++;
             }
         }
-        nodes_.resize(count);
+        size_ = count;
         for (auto const edges : kept) {
             std::ranges::transform(edges, edges.begin(), moved);
         }
-        hang(buckets_.size());
+        hang();
         known_ = computed_table(no);
     }
 
@@ -90,25 +95,7 @@ public:
 
     edge both(edge f, edge g)
     {
-        if (f == g || g == yes) {
-            return f;
-        }
-        if (f == yes) {
-            return g;
-        }
-        if (f == no || g == no || f == (g ^ 1) || exceeded()) {
-            return no;
-        }
-        if (f > g) {
-            std::swap(f, g);
-        }
-        if (auto const* known = known_.find(f, g, no)) {
-            return *known;
-        }
-        auto const top = (std::min)(level(f), level(g));
-        edge const high = both(cofactor(f, top, true), cofactor(g, top, true));
-        edge const low = both(cofactor(f, top, false), cofactor(g, top, false));
-        return known_.remember(f, g, no, make(top, high, low));
+        return both(operands(f, g));
     }
     edge either(edge f, edge g) { return both(f ^ 1, g ^ 1) ^ 1; }
 
@@ -161,7 +148,7 @@ public:
             choose(cofactor(f, top, true), cofactor(g, top, true), cofactor(h, top, true));
         edge const low =
             choose(cofactor(f, top, false), cofactor(g, top, false), cofactor(h, top, false));
-        return known_.remember(f, g, h, make(top, high, low)) ^ sign;
+        return exceeded() ? no : known_.remember(f, g, h, make(top, high, low)) ^ sign;
     }
 
     edge make(std::uint32_t level, edge high, edge low)
@@ -173,17 +160,21 @@ public:
         high ^= sign;
         low ^= sign;
         auto bucket = mix(level, high, low) & (buckets_.size() - 1);
-        for (auto i = buckets_[bucket]; i != 0; i = nodes_[i].next) {
-            auto const& n = nodes_[i];
-            if (n.level == level && n.high == high && n.low == low) {
-                return i << 1 | sign;
+        // A node is newer than its children, and a bucket lists its nodes from new to old. That ends
+        // the search early, and the newest node has no parent to search for.
+        auto const newer_child = (std::max)(high, low) >> 1;
+        if (newer_child + 1 != size_) {
+            for (auto i = buckets_[bucket]; i > newer_child; i = nodes_[i].next) {
+                auto const& n = nodes_[i];
+                if (n.level == level && n.high == high && n.low == low) {
+                    return i << 1 | sign;
+                }
             }
         }
-        auto const index = static_cast<std::uint32_t>(nodes_.size());
-        nodes_.push_back({level, high, low, buckets_[bucket]});
-        buckets_[bucket] = index;
-        if (nodes_.size() > buckets_.size()) {
-            hang(buckets_.size() * 2);
+        auto const index = static_cast<std::uint32_t>(size_++);
+        nodes_[index] = {level, high, low, std::exchange(buckets_[bucket], index)};
+        if (size_ == nodes_.size()) {
+            grow();
         }
         return index << 1 | sign;
     }
@@ -196,11 +187,52 @@ private:
         auto const& n = nodes_[f >> 1];
         return n.level == level ? (high ? n.high : n.low) ^ (f & 1) : f;
     }
-    /// Puts all nodes into so many buckets.
-    void hang(std::size_t buckets)
+
+    /// Of both(), which is commutative.
+    struct operands {
+        operands(edge f, edge g) : lesser((std::min)(f, g)), greater((std::max)(f, g)) {}
+        edge lesser, greater;
+    };
+    /// Most calls end here, so this part is inlined into the recursion.
+    [[gnu::always_inline]] edge both(operands x)
     {
-        buckets_.assign(buckets, 0);
-        for (std::uint32_t i = 1; i < nodes_.size(); ++i) {
+        if (x.lesser <= no) {
+            return x.lesser == yes ? x.greater : no;
+        }
+        if ((x.lesser ^ x.greater) <= 1) {
+            return x.lesser == x.greater ? x.lesser : no;
+        }
+        auto const* const known = known_.find(x.lesser, x.greater, no);
+        return known != nullptr ? *known : expand_both(x.lesser, x.greater);
+    }
+    edge expand_both(edge f, edge g)
+    {
+        auto const top = (std::min)(level(f), level(g));
+        operands const highs(cofactor(f, top, true), cofactor(g, top, true));
+        operands const lows(cofactor(f, top, false), cofactor(g, top, false));
+        known_.prefetch(lows.lesser, lows.greater, no);
+        edge const high = both(highs);
+        if (exceeded()) {
+            return no;
+        }
+        edge const low = both(lows);
+        return exceeded() ? no : known_.remember(f, g, no, make(top, high, low));
+    }
+
+    [[gnu::noinline]] void grow()
+    {
+        // Pages cost nothing until they are used, but each growth hangs all nodes again.
+        perdure::detail::page_array<node> more(size_ * (size_ < (1U << 20) ? 4 : 2));
+        std::copy_n(nodes_.data(), size_, more.data());
+        nodes_ = std::move(more);
+        buckets_ = perdure::detail::page_array<std::uint32_t>(nodes_.size());
+        hang();
+    }
+    /// Puts all nodes into the buckets, each in front of the older ones.
+    void hang()
+    {
+        std::fill_n(buckets_.data(), buckets_.size(), 0);
+        for (std::uint32_t i = 1; i < size_; ++i) {
             auto& n = nodes_[i];
             auto const bucket = mix(n.level, n.high, n.low) & (buckets_.size() - 1);
             n.next = buckets_[bucket];
@@ -209,8 +241,9 @@ private:
     }
 
     std::size_t nodes_max_;
-    std::vector<node> nodes_;
-    std::vector<std::uint32_t> buckets_;
+    std::size_t size_ = 1; ///< The nodes in use; there is always room for another.
+    perdure::detail::page_array<node> nodes_;
+    perdure::detail::page_array<std::uint32_t> buckets_;
     /// What choose(f, g, h) gave; h = no stands for both(f, g), which choose() never looks up itself. Constants are answered
     /// without it.
     computed_table known_{no};

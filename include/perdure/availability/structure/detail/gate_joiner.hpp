@@ -18,23 +18,31 @@ namespace perdure::availability::detail {
 
 /** Builds the gates of a region in one decision diagram, inputs first.
  *
- *  Most intermediate nodes belong to finished gates. With `collect`, they are freed when the
- *  diagram is full, so only nodes that are still needed count against its limit.
+ *  Most intermediate nodes belong to finished gates. Under the last limit, they are freed when the
+ *  diagram is full, so only nodes that are still needed count against it.
  */
 class gate_joiner {
 public:
     using edge = decision_diagram::edge;
 
-    gate_joiner(decision_diagram& diagram, region const& r, std::vector<std::uint32_t> const& order,
-                bool collect)
-        : diagram_(diagram), region_(r), collect_(collect), edges_(r.items())
+    gate_joiner(region const& r, std::vector<std::uint32_t> const& order)
+        : region_(r), edges_(r.items())
     {
         for (std::uint32_t level = 0; level < order.size(); ++level) {
             edges_[order[level]] = diagram_.variable(level);
         }
     }
 
-    /// Joins the region's gate number `index`. The diagram reports whether it had room.
+    [[nodiscard]] decision_diagram const& diagram() const { return diagram_; }
+    /// @param collect  whether unused nodes are freed at that limit
+    void allow(std::size_t nodes_max, bool collect)
+    {
+        diagram_.allow(nodes_max);
+        collect_ = collect;
+    }
+
+    /// Joins the region's gate number `index`. The diagram reports whether it had room. If it had
+    /// none, you may allow more and repeat the call, unless nodes were collected.
     void operator()(std::uint32_t index, formula::gate const& gate)
     {
         index_ = index;
@@ -115,9 +123,9 @@ private:
         }
     }
 
-    decision_diagram& diagram_;
+    decision_diagram diagram_{SIZE_MAX};
     region const& region_;
-    bool collect_;
+    bool collect_ = false;
     std::uint32_t index_ = 0;
     std::vector<edge> edges_;   ///< of the region's items
     std::vector<edge> inputs_;  ///< of the present gate
