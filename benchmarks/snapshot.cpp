@@ -5,12 +5,13 @@
  *
  *     benchmark_snapshot [--smoke] [--turns N] [--shapes LIST] [--only LIST]
  *
- * "perdure" is a snapshot_store without its trial load, and "with trial" has the default options. The
+ * "perdure" is a snapshot_store with default options, and "no trial" leaves out the trial load. The
  * others have no checksums, but they also sync and rename their files. Loads read the page cache.
  * benchmarks/headline/build.sh builds the peers in Rust.
  *
  * Page faults hide much of each difference. So the heap is warm: it keeps the memory that was freed.
- * The arrays also run with a fresh heap, as in a process that has just started.
+ * "no trial" also runs with a fresh heap, as in a process that has just started, and on the arrays
+ * the others do too. A trial gives memory back, so only the loads of "no trial" find a warm heap.
  *
  * The contenders take turns. Each figure is the least of its turns, because on a virtual machine the
  * cost of a page fault varies threefold.
@@ -23,6 +24,7 @@
 #include <array>
 #include <filesystem>
 #include <limits>
+#include <span>
 #include <string_view>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -60,7 +62,9 @@ void add(shape::doubles& all, std::uint64_t r)
 {
     all.push_back(static_cast<double>(r) / 3);
 }
-void add(shape::strings& all, std::uint64_t r)
+template <class Map>
+    requires std::is_same_v<typename Map::mapped_type, shape::user>
+void add(Map& all, std::uint64_t r)
 {
     auto const n = std::to_string(r % 100'000'000);
     all[r] = {"user " + n, n + "@mail.example.org", static_cast<std::int64_t>(r % 9999)};
@@ -117,6 +121,7 @@ constexpr std::array workloads{workload{"structs", make<shape::structs>, 5'000'0
                                workload{"shareable", make<shape::shareable>, 5'000'000},
                                workload{"strings", make<shape::strings>, 500'000},
                                workload{"flat map", make<shape::flat_map>, 2'000'000},
+                               workload{"flat strings", make<shape::flat_strings>, 500'000},
                                workload{"nested", make<shape::nested>, 500'000},
                                workload{"pointers", make<shape::pointers>, 1'000'000}};
 
@@ -149,7 +154,7 @@ struct least_time {
     }
 };
 
-void print_rows(char const* shape_name, shape::state const& value, contenders const& all, bool is_warm,
+void print_rows(char const* shape_name, shape::state const& value, std::span<contenders::value_type const> all, bool is_warm,
                 std::size_t turns)
 {
     struct times {
@@ -241,13 +246,13 @@ int main(int argc, char** argv)
         // A trial returns the free memory to the system, so the others' heap would not be warm.
         contenders apart;
         for (auto& c : all)
-            if (c->name == "with trial")
+            if (c->name == "perdure")
                 apart.push_back(std::move(c));
         std::erase(all, nullptr);
-        if (w.is_also_fresh)
-            print_rows(w.name, value, all, false, turns);
+        auto const fresh = w.is_also_fresh ? all.size() : std::min<std::size_t>(all.size(), 1);
+        print_rows(w.name, value, std::span(all).first(fresh), false, turns);
         print_rows(w.name, value, all, true, turns);
-        print_rows(w.name, value, apart, true, (turns + 1) / 2);
+        print_rows(w.name, value, apart, true, turns);
     }
     std::filesystem::remove_all(directory);
 }

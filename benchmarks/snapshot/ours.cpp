@@ -46,7 +46,7 @@ private:
 
 void add_perdure(contenders& all, shape::state const& value, std::string const& directory)
 {
-    all.push_back(std::make_unique<store_contender>("perdure", value, directory,
+    all.push_back(std::make_unique<store_contender>("no trial", value, directory,
                                                     [](perdure::byte_source&) {}));
-    all.push_back(std::make_unique<store_contender>("with trial", value, directory, nullptr));
+    all.push_back(std::make_unique<store_contender>("perdure", value, directory, nullptr));
 }

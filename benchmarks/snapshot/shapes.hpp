@@ -53,9 +53,10 @@ using shareable = std::vector<shared_point>;
 using doubles = std::vector<double>;
 using strings = std::unordered_map<std::uint64_t, user>;
 using flat_map = boost::unordered_flat_map<std::uint64_t, point>;
+using flat_strings = boost::unordered_flat_map<std::uint64_t, user>;
 using nested = std::vector<order>;
 using pointers = std::vector<std::shared_ptr<shared_point>>;
-using state = std::variant<structs, shareable, doubles, strings, flat_map, nested, pointers>;
+using state = std::variant<structs, shareable, doubles, strings, flat_map, flat_strings, nested, pointers>;
 
 } // namespace shape
 

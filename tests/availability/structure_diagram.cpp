@@ -244,22 +244,22 @@ TEST_CASE("diagram: says what it cannot hold", "[availability]")
 TEST_CASE("diagram: an order that a limit has stopped continues with right results", "[availability]")
 {
     // The pairs form a ring with chords, so no order fits into the first limit of the race.
-    constexpr std::size_t events = 26;
+    // The limit interrupts a threshold, or the conjunction of three smaller ones.
+    bool const is_split = GENERATE(false, true);
+    std::size_t const events = is_split ? 20 : 26;
     fault_tree tree;
     std::vector<fault_tree::node> x, pairs;
     std::vector<std::uint32_t> masks;
     for (std::size_t i = 0; i < events; ++i) {
         x.push_back(tree.add_event("x" + std::to_string(i), 0.5));
     }
-    for (std::size_t const step : {1U, 5U, 11U}) {
+    for (std::size_t const step : {1U, 5U, 9U}) {
         for (std::size_t i = 0; i < events; ++i) {
             auto const j = (i + step) % events;
             pairs.push_back(tree.all_of(std::vector{x[i], x[j]}));
             masks.push_back(1U << i | 1U << j);
         }
     }
-    // The limit interrupts a threshold, or the conjunction of two smaller ones.
-    bool const is_split = GENERATE(false, true);
     auto const third = static_cast<std::ptrdiff_t>(events);
     auto const part = [&](std::ptrdiff_t first) {
         return tree.at_least(5, std::vector(pairs.begin() + first, pairs.begin() + first + third));

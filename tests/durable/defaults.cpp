@@ -58,6 +58,15 @@ struct next_purse : purse {
     next_purse() = default;
     explicit next_purse(purse&& old) : purse(old) {}
 };
+/// Two releases of one class. The second takes a fee, and nobody has raised its apply_version.
+struct till : purse {
+    bool apply(long amount) { return (balance += amount) > 0; }
+};
+namespace with_fee {
+struct till : purse {
+    bool apply(long amount) { return (balance += amount - 1) > 0; }
+};
+} // namespace with_fee
 /// Its snapshot needs many turns of the loop.
 struct endless_purse : purse {
     auto view() const
@@ -181,6 +190,27 @@ TEST_CASE("close: it takes a snapshot, so that no command is replayed", "[durabl
     REQUIRE(!m.live({}));
     CHECK(m.replayed() == 0);
     CHECK(m.report.loaded.id == id);
+}
+
+TEST_CASE("close: its snapshot protects commands although digests cover their results",
+          "[durable][sim]")
+{
+    // Without the close, the next release has only the digests. Each is in the next record.
+    bool const closes = GENERATE(true, false);
+    one_machine m;
+    SECTION("another effect with the same results")
+    {
+        REQUIRE(!m.live<till>({100, 100, 100}, closes));
+        m.cluster.run_for(1s);
+        REQUIRE(!m.live<with_fee::till>({}));
+        CHECK(m.balance == (closes ? 300 : 297));
+    }
+    SECTION("another result")
+    {
+        REQUIRE(!m.live<till>({1, 100}, closes));
+        m.cluster.run_for(1s);
+        CHECK(m.live<with_fee::till>({}) == (closes ? error_code() : error_code(errc::wrong_type)));
+    }
 }
 
 TEST_CASE("close: it takes no snapshot that would do harm", "[durable][sim]")

@@ -310,6 +310,56 @@ TEST_CASE("members: a trial loads into no shared variable", "[snapshot]")
     CHECK(numbered<counter_in::local>::loads_ended != 0);
 }
 
+/// By its last row, the trial has accepted many values on the heap and on the stack.
+template <counter_in Where>
+struct numbered_late {
+    struct row {
+        long value = 0;
+        void serialize(auto& archive, unsigned)
+        {
+            long copy = value;
+            archive& value& copy;
+        }
+    };
+    std::vector<row> rows;
+    numbered<Where> last;
+    void serialize(auto& archive, unsigned) { archive& rows& last; }
+};
+
+TEST_CASE("members: a trial also stops at a shared variable after many others", "[snapshot]")
+{
+    auto const refusal_of = []<counter_in Where>(numbered_late<Where> state) {
+        for (long i = 0; i != 5000; ++i)
+            state.rows.push_back({i});
+        return refusal(state);
+    };
+    static_counter = heap_counter() = 0;
+    CHECK_THAT(refusal_of(numbered_late<counter_in::static_storage>()), Contains("was skipped"));
+    CHECK(static_counter == 1);
+    CHECK_THAT(refusal_of(numbered_late<counter_in::heap>()), Contains("was skipped"));
+    CHECK(heap_counter() == 1);
+    CHECK(refusal_of(numbered_late<counter_in::local>()).empty());
+}
+
+/// The save samples only the first objects of a class, so only its address gives this variable away.
+struct rarely_static {
+    static inline long shared = 0;
+    long own = 0;
+    void serialize(auto& archive, unsigned)
+    {
+        archive& own;
+        if (own == 999)
+            archive& shared;
+    }
+};
+
+TEST_CASE("members: a trial stops at a static variable that the save has not sampled", "[snapshot]")
+{
+    std::vector<rarely_static> all(1000);
+    all.back().own = 999;
+    CHECK_THAT(refusal(all), Contains("was skipped"));
+}
+
 /// Its load assigns a static counter, which no archive can see.
 struct numbering {
     static inline std::atomic<long> next_id = 0;

@@ -22,11 +22,13 @@
 #include <boost/asio/use_future.hpp>
 #include <boost/core/demangle.hpp>
 
+#include <atomic>
 #include <cerrno>
 #include <exception>
 #include <fcntl.h>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <sstream>
 #include <system_error>
 #include <thread>
@@ -344,6 +346,73 @@ TEST_CASE("snapshot_store: by default, a value that cannot be loaded replaces no
     error_code ec;
     CHECK(store.load_newest<std::vector<moody>>(ec).value.has_value() == has_trials);
     moody::refused = -1;
+}
+
+namespace {
+
+/// Its trial waits for the test, and then checks all its bytes.
+struct slowly_tried {
+    static inline std::atomic<bool> may_load = false, is_refused = false, was_intact = false;
+    static constexpr std::size_t size = 3 << 20;
+    std::string bytes;
+
+    template <class Archive>
+    void serialize(Archive& ar, unsigned)
+    {
+        if (Archive::is_loading::value)
+            may_load.wait(false);
+        ar& bytes;
+        if (Archive::is_saving::value)
+            return;
+        was_intact = bytes == std::string(size, 'x');
+        if (is_refused)
+            throw std::runtime_error("not today");
+    }
+};
+
+} // namespace
+
+TEST_CASE("snapshot_store: chunks are written during their trial, and count only after it",
+          "[snapshot][asio]")
+{
+    using namespace std::chrono_literals;
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store store(io, dir.path());
+    auto const expected = GENERATE(error_code(), error_code(errc::cannot_decode),
+                                   error_code(asio::error::operation_aborted));
+    slowly_tried::may_load = slowly_tried::was_intact = false;
+    slowly_tried::is_refused = expected == errc::cannot_decode;
+    auto const bytes_on_disk = [&] {
+        std::uintmax_t sum = 0;
+        for (auto const& file : std::filesystem::directory_iterator(dir.path()))
+            sum += file.file_size();
+        return sum;
+    };
+
+    std::optional<error_code> result;
+    asio::cancellation_signal cancel;
+    store.async_save(slowly_tried{std::string(slowly_tried::size, 'x')},
+                     asio::bind_cancellation_slot(
+                         cancel.slot(), [&](error_code ec, snapshot_info const&) { result = ec; }));
+    for (int i = 0; i != 1000 && bytes_on_disk() < slowly_tried::size; ++i)
+        io.run_for(10ms);
+    io.run_for(30ms);
+    CHECK(bytes_on_disk() >= slowly_tried::size);
+    CHECK(!result);
+    CHECK(!std::filesystem::exists(dir / file_of(1)));
+
+    if (expected == asio::error::operation_aborted) {
+        cancel.emit(asio::cancellation_type::terminal);
+        io.run_for(30ms);
+    }
+    slowly_tried::may_load = true;
+    slowly_tried::may_load.notify_all();
+    io.run();
+    CHECK(result == expected);
+    CHECK(slowly_tried::was_intact);
+    CHECK(std::filesystem::exists(dir / file_of(1)) == !expected);
+    CHECK((bytes_on_disk() >= slowly_tried::size) == !expected);
 }
 
 TEST_CASE("snapshot_store: what a trial load cannot read back is not saved", "[snapshot][asio]")

@@ -156,7 +156,7 @@ private:
     void load_override(T& t)
     {
         std::size_t const first_part = parts_;
-        if (depth_ > watched_depth_) [[likely]]
+        if (depth_ > checked_depth_) [[likely]]
             get(t);
         else
             get_outermost_or_watched(t);
@@ -168,7 +168,8 @@ private:
     [[gnu::noinline]] void get_outermost_or_watched(T& t)
     {
         failure_note note{depth_ == 0 ? this : nullptr};
-        if (watched_depth_ != 0)
+        if (checked_depth_ != 0 &&
+            (depth_ <= watched_depth_ || !cleared_.covers(detail::passed_value_of(t).place, offset())))
             watch_member(detail::passed_value_of(t), within_);
         get(t);
         note.archive = nullptr;
@@ -296,7 +297,8 @@ private:
             std::size_t const n = get_count(detail::wire_width<T>());
             // In steps, so that the zeros of a resize are still in the cache when they are overwritten.
             std::size_t const step = detail::wire_bulk<T> ? 16384 / sizeof(T) : n;
-            v.reserve(n);
+            if (n > step)
+                v.reserve(n);
             v.resize((std::min)(n, step));
             get_array(v.data(), v.size());
             for (std::size_t done = v.size(); done != n; done = v.size()) {
@@ -1006,7 +1008,8 @@ PERDURE_DECL void portable_iarchive::note_failure() noexcept
 
 PERDURE_DECL void portable_iarchive::check_trial(void const* place)
 {
-    trial_->check(place, offset(), within_);
+    if (!cleared_.covers(place, offset()))
+        trial_->check(place, offset(), within_, cleared_);
 }
 
 PERDURE_DECL void portable_iarchive::register_class(pointer_serializer const& serializer)

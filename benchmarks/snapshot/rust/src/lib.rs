@@ -108,7 +108,8 @@ pub unsafe extern "C" fn peer_make(library: *const c_char, shape: *const c_char,
     Some(Box::new(match unsafe { text(shape) } {
         "structs" => either!(Vec<Point>, all.map(point).collect()),
         "doubles" => either!(Vec<f64>, all.map(|r| r as f64 / 3.0).collect()),
-        "strings" => either!(FxHashMap<u64, User>, all.map(|r| (r, user(r))).collect()),
+        // Rust's maps are flat, so it has no peer for the node map of "strings".
+        "flat strings" => either!(FxHashMap<u64, User>, all.map(|r| (r, user(r))).collect()),
         "flat map" => either!(FxHashMap<u64, Point>, all.map(|r| (r, point(r))).collect()),
         "nested" => either!(Vec<Order>, all.map(order).collect()),
         // bitcode would copy the shared objects.

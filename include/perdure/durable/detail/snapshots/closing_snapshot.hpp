@@ -15,6 +15,9 @@
 /* The rules for the snapshot of a close. snapshot_schedule::suits_close has those about time.
  *
  * The next program may have another `apply`, so it should not have to replay this one's commands.
+ * The digests of results in the log cannot replace it. They miss a new effect with the old result, and
+ * they answer a new result by refusing the opening.
+ *
  * Nobody has asked for this snapshot, so it must take nothing away. It raises no class version,
  * which would keep the previous release out. It trims no log, whose records a backup or a standby
  * may still lack. A later snapshot does that, and an opening takes one if there are many segments.

@@ -8,6 +8,7 @@
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
 #include <perdure/snapshot/detail/archive/old_members.hpp>
+#include <perdure/snapshot/detail/archive/trial_clearance.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #include <perdure/snapshot/detail/archive/trial_watch.hpp>
@@ -31,7 +32,7 @@ public:
           source_(&source), rest_(source.rest())
     {
         if (trial_ != nullptr) // It sees every value.
-            watched_depth_ = UINT32_MAX;
+            checked_depth_ = UINT32_MAX;
     }
 
     // Bytes that were not read yet.
@@ -144,9 +145,11 @@ protected:
     }
 
     std::uint32_t depth_ = 0;
-    std::uint32_t watched_depth_ = 0;
+    std::uint32_t watched_depth_ = 0; // Deeper objects concern neither watch_ nor old_.
+    std::uint32_t checked_depth_ = 0; // The same, or all depths in a trial.
     shape_watch* watch_;
     trial_watch* trial_;
+    trial_clearance cleared_;
 
 private:
     [[gnu::cold]] void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
@@ -182,7 +185,7 @@ PERDURE_DECL void archive_reader::watch_alternative(alternative_list all, std::s
 PERDURE_DECL void archive_reader::watch_member(passed_value const& value, std::type_info const* within)
 {
     if (trial_ != nullptr)
-        trial_->check(value.place, offset(), within);
+        trial_->check(value.place, offset(), within, cleared_);
     if (depth_ == 0 || (watch_ == nullptr && old_.depth() == 0))
         return;
     old_.pass(value, depth_);
@@ -217,10 +220,10 @@ PERDURE_DECL void archive_reader::lend_watch(byte_source& inner)
 
 PERDURE_DECL void archive_reader::follow_watch() noexcept
 {
-    watched_depth_ = trial_ != nullptr ? UINT32_MAX : old_.depth();
+    watched_depth_ = (std::max)(old_.depth(), watch_ != nullptr ? watch_->depth() : 0);
+    checked_depth_ = trial_ != nullptr ? UINT32_MAX : watched_depth_;
     if (watch_ == nullptr)
         return;
-    watched_depth_ = (std::max)(watched_depth_, watch_->depth());
     show_hidden();
     hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
     end_ -= hidden_;

@@ -249,7 +249,7 @@ public:
     }
 
     // A class met before, or nullptr.
-    entry* find(void const* key, std::type_info const& type)
+    BOOST_FORCEINLINE entry* find(void const* key, std::type_info const& type)
     {
         if (slot& first = slots_[first_slot(key)]; first.key == key)
             return &first;

@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_BOOST_TABLES_HPP
 
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/bulk_types.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 
 #include <boost/serialization/serialization.hpp>
@@ -87,7 +88,7 @@ struct slot_mark {
     void serialize(auto&, unsigned) {}
 };
 
-/// A key or value that was loaded, and is not yet in its table.
+/// A key or value that was made from its construct data, and is not yet in its table.
 template <class T, class Archive>
 class loaded_element {
 public:
@@ -96,8 +97,8 @@ public:
         boost::serialization::load_construct_data_adl(ar, reinterpret_cast<T*>(storage_),
                                                       version.get());
         value_.reset(std::launder(reinterpret_cast<T*>(storage_)));
-        ar >> *value_;
     }
+    void load() { ar_ >> *value_; }
     T&& take() noexcept { return std::move(*value_); }
     void on_moved(T const& to)
     {
@@ -120,6 +121,23 @@ struct mapped_or_key : std::type_identity<typename Table::key_type> {};
 template <class Table>
     requires requires { typename Table::mapped_type; }
 struct mapped_or_key<Table> : std::remove_const<typename Table::mapped_type> {};
+
+template <class Iterator>
+auto& new_element(std::pair<Iterator, bool> const& inserted)
+{
+    if (!inserted.second)
+        throw_archive_error(errc::malformed, "a key occurs twice");
+    return *inserted.first;
+}
+
+/// Elements arrive in the order of their slots, if the hash is the writer's. A flat table fills each
+/// group of 15 slots from its start, so the same slot of a later group is probably needed too.
+template <class Table, class Element>
+BOOST_FORCEINLINE void prefetch_later_slot([[maybe_unused]] Element const& element) noexcept
+{
+    if constexpr (std::is_same_v<typename table_slot<Table>::type, Element>)
+        detail::prefetch_ahead(std::addressof(element), sizeof(Element) * 15 * 4);
+}
 
 template <class Archive, class Table>
 void serialize_table(Archive& ar, Table& table)
@@ -160,18 +178,26 @@ void serialize_table(Archive& ar, Table& table)
         table.reserve(count); // So the elements stay where pointers find them.
         for (std::size_t i = 0; i != count; ++i) {
             loaded_element k(ar, key_version);
+            k.load();
             if constexpr (is_map) {
+                // Moving a value just after its load would make the processor wait for those stores.
+                constexpr bool loads_in_place = !std::is_const_v<typename Table::mapped_type>;
                 loaded_element mapped(ar, mapped_version);
-                auto const& element = *table.try_emplace(k.take(), mapped.take()).first;
+                if constexpr (!loads_in_place)
+                    mapped.load();
+                auto& element = detail::new_element(table.try_emplace(k.take(), mapped.take()));
                 k.on_moved(element.first);
                 mapped.on_moved(element.second);
+                detail::prefetch_later_slot<Table>(element);
+                if constexpr (loads_in_place)
+                    ar >> element.second;
             } else {
-                k.on_moved(*table.insert(k.take()).first);
+                auto const& element = detail::new_element(table.insert(k.take()));
+                k.on_moved(element);
+                detail::prefetch_later_slot<Table>(element);
             }
             end_element();
         }
-        if (table.size() != count)
-            throw_archive_error(errc::malformed, "a key occurs twice");
     }
 }
 

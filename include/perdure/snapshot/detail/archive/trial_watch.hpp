@@ -6,6 +6,7 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/member_watch.hpp>
+#include <perdure/snapshot/detail/archive/trial_clearance.hpp>
 
 #include <boost/config.hpp>
 #include <boost/core/demangle.hpp>
@@ -54,13 +55,14 @@ public:
 
     /// Throws if the archive must not load the value at `offset` into `place`.
     /// @param within  the class whose `serialize` passes it; may be null
-    void check(void const volatile* place, std::uint64_t offset, std::type_info const* within);
+    /// @param cleared  learns which later values need no call
+    void check(void const volatile* place, std::uint64_t offset, std::type_info const* within,
+               trial_clearance& cleared);
 
     /// Why it has stopped the load, for people; empty if it has not. The type may have caught the exception.
     std::string given_up;
 
 private:
-    bool is_static(void const volatile* place) const noexcept;
     bool is_shared(void const volatile* place, std::uint64_t offset) const noexcept;
 
     byte_source& source_;
@@ -114,23 +116,24 @@ PERDURE_DECL trial_watch::trial_watch(byte_source& source, std::uintptr_t stack_
 }
 
 PERDURE_DECL void trial_watch::check(void const volatile* place, std::uint64_t offset,
-                                     std::type_info const* within)
+                                     std::type_info const* within, trial_clearance& cleared)
 {
-    if (!is_static(place) && !is_shared(place, offset))
+    auto const address = reinterpret_cast<std::uintptr_t>(place);
+    auto const above =
+        std::lower_bound(statics_.begin(), statics_.end(), std::pair(address, UINTPTR_MAX));
+    bool const is_static = above != statics_.end() && above->second <= address;
+    if (!is_static && !is_shared(place, offset)) {
+        auto const next = std::lower_bound(saved_.begin(), saved_.end(), member_watch::place(offset, 0));
+        cleared.add(above != statics_.begin() ? (above - 1)->first : 0,
+                    above != statics_.end() ? above->second : UINTPTR_MAX,
+                    next != saved_.end() ? next->first : UINT64_MAX);
         return;
+    }
     given_up =
         (within != nullptr ? "class " + boost::core::demangle(within->name()) : "the state") +
         " loads into a static or shared variable, which a trial would overwrite in the "
         "running program; make it a member of the state";
     throw std::runtime_error(given_up);
-}
-
-PERDURE_DECL bool trial_watch::is_static(void const volatile* place) const noexcept
-{
-    auto const address = reinterpret_cast<std::uintptr_t>(place);
-    auto const next =
-        std::lower_bound(statics_.begin(), statics_.end(), std::pair(address, UINTPTR_MAX));
-    return next != statics_.end() && next->second <= address;
 }
 
 PERDURE_DECL bool trial_watch::is_shared(void const volatile* place,

@@ -32,12 +32,15 @@ namespace perdure::detail {
  *     begin -> chunk ... chunk -> commit -> trial -> settle -> end
  *       |________|_________|___________ drop ___________________|
  *
+ * If the bytes are all in memory, their trial is a `check` instead, which runs beside the chunks.
+ *
  * The user's handler waits in a queue. Once publishing has begun it cannot be called back, so it moves into a second one, where
  * cancellation does not reach it.
  *
  * Invariants:
- *   1. one job is under way at a time;
- *   2. a snapshot is published only when all its chunks are written, and none has failed.
+ *   1. one job is under way at a time, besides the check;
+ *   2. a snapshot is published only when all its chunks are written, and neither they nor the check have failed;
+ *   3. while the check runs, no chunk is freed and the save does not end.
  */
 template <class State>
 class chunked_save : public snapshot_save,
@@ -131,13 +134,14 @@ protected:
         if (writing_)
             return;
         if (given_up()) {
-            if (!is_producing())
+            if (!is_producing() && !is_checking_)
                 run(lacks_space(failed_) ? &chunked_save::drop_and_make_room : &chunked_save::drop,
                     &chunked_save::dropped);
         } else if (check_) {
-            writing_ = true;
             state_->run(state_->world.apart(), std::exchange(check_, nullptr),
-                        then{this->shared_from_this(), &chunked_save::written}, false);
+                        then{this->shared_from_this(), &chunked_save::checked}, false);
+            is_checking_ = true;
+            write_next();
         } else if (!chunks_.empty()) {
             chunk_ = std::move(chunks_.front());
             chunks_.pop_front();
@@ -147,6 +151,8 @@ protected:
             run(&chunked_save::write, &chunked_save::written);
             taken(partition);
             produce();
+        } else if (is_checking_) {
+            return; // checked() continues.
         } else if (is_whole()) {
             BOOST_ASSERT(!is_producing() && publishing_.empty());
             publishing_.take_all(waiting);
@@ -187,6 +193,8 @@ protected:
     {
         BOOST_ASSERT(writing_);
         writing_ = false;
+        if (is_checking_)
+            checked_chunks_.push_back(std::move(chunk_));
         chunk_ = {};
         if (!failed_)
             failed_ = ec;
@@ -203,7 +211,7 @@ protected:
     member_watch members_ = member_watch::of_snapshot(); ///< The same, and for its trial.
     bool is_watched_whole_ = false;                      ///< The watch sees nothing after start().
 
-    /// A job that may refuse the chunks, before the first is written. Other jobs do not wait for it.
+    /// A job that may refuse the chunks. It may read their bytes, but not chunks_. Only the commit waits for it.
     shared_function<void(error_code&)> check_;
     std::function<void(byte_source&)> trial_;
 
@@ -238,6 +246,15 @@ private:
     // -- each job, and its continuation on the loop
 
     void write(error_code& ec) { append(chunk_.bytes.bytes(), chunk_.partition, ec); }
+
+    void checked(error_code ec)
+    {
+        is_checking_ = false;
+        checked_chunks_.clear();
+        if (ec) // A failed write may pass, but a refusal would come again.
+            failed_ = ec;
+        write_next();
+    }
 
     // Destroying the upload removes the bytes that it wrote.
     void drop(error_code&) { writer_->reset(); }
@@ -312,7 +329,7 @@ private:
     }
     void complete(error_code ec)
     {
-        BOOST_ASSERT(writing_ && !is_producing());
+        BOOST_ASSERT(writing_ && !is_producing() && !is_checking_);
         if (has_kept_) {
             state_->kept = std::move(kept_);
             state_->keys = std::move(keys_);
@@ -328,6 +345,9 @@ private:
         state_->ended(*this);
         trial_ = nullptr; // It may own the owner of *this.
     }
+
+    bool is_checking_ = false;
+    fifo<chunk> checked_chunks_; ///< They are written, but the check may still read them.
 
     // A running job owns these members.
     std::optional<std::uint32_t> partitions_;

@@ -57,9 +57,11 @@ public:
         if (this->failed_ || !trial || !this->members_.needs_trial())
             return;
         if (this->members_.may_copy_static())
-            try_encoded(trial, this->failed_);
+            try_encoded(trial, segments(), this->failed_);
         else if (!this->trial_)
-            this->check_ = [this, trial = std::move(trial)](error_code& ec) { try_encoded(trial, ec); };
+            this->check_ = [this, trial = std::move(trial), all = segments()](error_code& ec) {
+                try_encoded(trial, all, ec);
+            };
     }
 
     // -- bytes that come from elsewhere, once it has started
@@ -86,12 +88,18 @@ public:
     }
 
 private:
-    void try_encoded(std::function<void(byte_source&)> const& trial, error_code& ec)
+    using segment_list = std::vector<std::span<std::byte const>>;
+
+    segment_list segments() const
     {
-        std::vector<std::span<std::byte const>> segments;
+        segment_list all;
         for (auto const& c : this->chunks_)
-            segments.emplace_back(c.bytes.bytes());
-        this->detail_ = try_in_memory(trial, segments, this->members_, ec);
+            all.emplace_back(c.bytes.bytes());
+        return all;
+    }
+    void try_encoded(std::function<void(byte_source&)> const& trial, segment_list const& all, error_code& ec)
+    {
+        this->detail_ = try_in_memory(trial, all, this->members_, ec);
     }
 
     void go_on() { this->writing_ ? produce() : this->write_next(); }
