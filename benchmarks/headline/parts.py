@@ -38,15 +38,18 @@ def snapshots(rows: Rows) -> Iterator[Figure]:
     """The best and the worst of all saves and of all loads, with default options and a warm heap."""
     shapes = {"structs": "5 million structs", "doubles": "10 million doubles", "strings": "a node map of strings", "flat map": "a flat map",
               "flat strings": "a flat map of strings", "nested": "nested containers", "pointers": "a million shared pointers"}
+    extremes = []
     # Both stores load alike, but a trial leaves no warm heap for the next load.
-    for verb, column, ours in ("saving and trying", 3, "perdure"), ("loading", 5, "no trial"):
+    for step, column, ours in ("save", 3, "perdure"), ("load", 5, "no trial"):
         figures = []
         for shape, title in shapes.items():
             times = {row[2]: float(row[column]) for row in rows if row[:2] == [shape, "warm"]}
             peers: dict[str, float] = {name: times[name] for name in ("cereal", "bitcode", "rkyv") if name in times}
-            figures.append(Figure(f"{verb} {title}", "ms", times[ours], peers, times.get("floor", times.get("bare loop"))))
+            figures.append(Figure(title, "ms", times[ours], peers, times.get("floor", times.get("bare loop"))))
         for rank, figure in ("best", max(figures, key=Figure.advantage)), ("worst", min(figures, key=Figure.advantage)):
-            yield figure._replace(what=f"{rank}: {figure.what}")
+            extremes.append(figure._replace(what=f"{rank} {step}: {figure.what}"))
+    best, *others, worst = sorted(extremes, key=Figure.advantage, reverse=True)
+    yield from (best, worst, *others)  # The chart shows the first two.
 
 
 def log(rows: Rows) -> Iterator[Figure]:

@@ -212,6 +212,14 @@ TEST_CASE("portable_archive: a flat map keeps its elements, and pointers to them
     CHECK(loaded.second->value == target.value);
 }
 
+TEST_CASE("portable_archive: a flat map refuses a key that occurs twice", "[snapshot][core]")
+{
+    using map = boost::unordered_flat_map<std::uint8_t, std::uint8_t>;
+    auto twice = to_bytes(map{{77, 1}, {88, 2}});
+    std::ranges::replace(twice, std::byte{88}, std::byte{77});
+    CHECK_THROWS(from_bytes<map>(twice));
+}
+
 TEST_CASE("portable_archive: a flat map is written in the versions that its readers know",
           "[snapshot][core]")
 {
