@@ -56,7 +56,8 @@ using flat_map = boost::unordered_flat_map<std::uint64_t, point>;
 using flat_strings = boost::unordered_flat_map<std::uint64_t, user>;
 using nested = std::vector<order>;
 using pointers = std::vector<std::shared_ptr<shared_point>>;
-using state = std::variant<structs, shareable, doubles, strings, flat_map, flat_strings, nested, pointers>;
+using state =
+    std::variant<structs, shareable, doubles, strings, flat_map, flat_strings, nested, pointers>;
 
 } // namespace shape
 

@@ -246,14 +246,14 @@ TEST_CASE("diagram: an order that a limit has stopped continues with right resul
     // The pairs form a ring with chords, so no order fits into the first limit of the race.
     // The limit interrupts a threshold, or the conjunction of three smaller ones.
     bool const is_split = GENERATE(false, true);
-    std::size_t const events = is_split ? 20 : 26;
+    std::size_t const events = is_split ? 22 : 26;
     fault_tree tree;
     std::vector<fault_tree::node> x, pairs;
     std::vector<std::uint32_t> masks;
     for (std::size_t i = 0; i < events; ++i) {
         x.push_back(tree.add_event("x" + std::to_string(i), 0.5));
     }
-    for (std::size_t const step : {1U, 5U, 9U}) {
+    for (std::size_t const step : {1U, 5U, is_split ? 9U : 11U}) {
         for (std::size_t i = 0; i < events; ++i) {
             auto const j = (i + step) % events;
             pairs.push_back(tree.all_of(std::vector{x[i], x[j]}));

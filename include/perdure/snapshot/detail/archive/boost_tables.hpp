@@ -123,11 +123,11 @@ template <class Table>
 struct mapped_or_key<Table> : std::remove_const<typename Table::mapped_type> {};
 
 template <class Iterator>
-auto& new_element(std::pair<Iterator, bool> const& inserted)
+Iterator new_place(std::pair<Iterator, bool> const& inserted)
 {
     if (!inserted.second)
         throw_archive_error(errc::malformed, "a key occurs twice");
-    return *inserted.first;
+    return inserted.first;
 }
 
 /// Elements arrive in the order of their slots, if the hash is the writer's. A flat table fills each
@@ -185,14 +185,14 @@ void serialize_table(Archive& ar, Table& table)
                 loaded_element mapped(ar, mapped_version);
                 if constexpr (!loads_in_place)
                     mapped.load();
-                auto& element = detail::new_element(table.try_emplace(k.take(), mapped.take()));
+                auto& element = *detail::new_place(table.try_emplace(k.take(), mapped.take()));
                 k.on_moved(element.first);
                 mapped.on_moved(element.second);
                 detail::prefetch_later_slot<Table>(element);
                 if constexpr (loads_in_place)
                     ar >> element.second;
             } else {
-                auto const& element = detail::new_element(table.insert(k.take()));
+                auto const& element = *detail::new_place(table.insert(k.take()));
                 k.on_moved(element);
                 detail::prefetch_later_slot<Table>(element);
             }

@@ -67,7 +67,8 @@ BOOST_FORCEINLINE void store_wire(std::byte* to, Wire wire) noexcept
 /// For a loop that fills memory. A store that misses the cache holds up those to the archive's members.
 BOOST_FORCEINLINE void prefetch_ahead(void const* next, std::size_t bytes = 1024) noexcept
 {
-    auto const ahead = reinterpret_cast<std::uintptr_t>(next) + bytes; // It may lie after the array.
+    auto const ahead =
+        reinterpret_cast<std::uintptr_t>(next) + bytes;       // It may lie after the array.
     prefetch_for_write(reinterpret_cast<void const*>(ahead)); // NOLINT(performance-no-int-to-ptr)
 }
 

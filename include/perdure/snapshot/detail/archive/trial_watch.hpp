@@ -123,7 +123,8 @@ PERDURE_DECL void trial_watch::check(void const volatile* place, std::uint64_t o
         std::lower_bound(statics_.begin(), statics_.end(), std::pair(address, UINTPTR_MAX));
     bool const is_static = above != statics_.end() && above->second <= address;
     if (!is_static && !is_shared(place, offset)) {
-        auto const next = std::lower_bound(saved_.begin(), saved_.end(), member_watch::place(offset, 0));
+        auto const next =
+            std::lower_bound(saved_.begin(), saved_.end(), member_watch::place(offset, 0));
         cleared.add(above != statics_.begin() ? (above - 1)->first : 0,
                     above != statics_.end() ? above->second : UINTPTR_MAX,
                     next != saved_.end() ? next->first : UINT64_MAX);
