@@ -36,8 +36,8 @@ namespace perdure::detail {
 inline std::string restoring_text(std::uint32_t shard, std::uint32_t shards)
 {
     return "restoring " + backup_name(shard, shards) +
-           ", whose name must have the backup's number of shards; to change that, or to shard a "
-           "durable state or a group, see docs/sharded.md#change-the-number-of-shards";
+           ", whose name must have the backup's number of shards; to restore onto another, name it "
+           "with restore_point::shards, and see docs/sharded.md#change-the-number-of-shards";
 }
 
 /// @param flaw  completes "the backup of shard 3"
@@ -202,7 +202,10 @@ restored_shards restore_node(World const& world, sharded_options const& options,
                                             : connect("");
         auto shard =
             restore_directory(*storage, path, point, world.entropy(), ec, files, options.self);
-        check(ec, old.is_cluster ? restoring_text(n, old.shards) : "restoring the state's backup");
+        check(ec, old.is_cluster && !shard.lacks_journal ? restoring_text(n, old.shards)
+                                                         : "restoring the state's backup");
+        if (shard.lacks_journal)
+            insert_node(done.lagging, n);
         // A leader without a backup notes no times, so the wanted one may lie among its commands.
         if (shard.next_is_undated && old.is_cluster && done.complete_unix_ms != 0) {
             if (!to.accepts_lag)
