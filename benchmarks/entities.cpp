@@ -89,7 +89,8 @@ struct account {
     }
     static void apply(wake_up const& w, context& c)
     {
-        timer_delays.try_emplace(c.key(), milliseconds(std::chrono::system_clock::now() - w.due).count());
+        timer_delays.try_emplace(c.key(),
+                                 milliseconds(std::chrono::system_clock::now() - w.due).count());
     }
     void serialize(auto& archive, unsigned) { archive& cents; }
 };
@@ -163,9 +164,11 @@ long keep_calling(asio::io_context& io, int in_flight, auto const& goes_on, auto
 double rate(asio::io_context& io, int in_flight, auto const& call, auto const& is_settled)
 {
     auto const began = steady::now(), end = began + (is_smoke ? 50ms : 2s);
-    auto const calls = keep_calling(io, in_flight, [end](long) { return steady::now() < end; }, call);
+    auto const calls = keep_calling(
+        io, in_flight, [end](long) { return steady::now() < end; }, call);
     benchmark::run_until(io, [&] { return is_settled(calls); });
-    return static_cast<double>(calls) / std::chrono::duration<double>(steady::now() - began).count();
+    return static_cast<double>(calls) /
+           std::chrono::duration<double>(steady::now() - began).count();
 }
 bool at_once(long)
 {
@@ -210,7 +213,9 @@ void compare_rates()
         auto const key = any_key();
         plain.any()[key].async_execute(booking{key, 1}, done);
     };
-    auto const put = [&](long, auto done) { bank.any()[any_key()].async_execute(deposit{1}, done); };
+    auto const put = [&](long, auto done) {
+        bank.any()[any_key()].async_execute(deposit{1}, done);
+    };
     auto const transfer = [&](long, auto done) {
         bank.any()[any_key()].async_execute(pay{any_key(), 1}, done);
     };
@@ -226,9 +231,11 @@ void compare_rates()
             transfers.push_back(rate(bank.io, in_flight, transfer, is_credited));
         }
         auto const floor = benchmark::median(plains);
-        for (auto const& [name, all] : {std::pair("commands", puts), std::pair("transfers", transfers)})
-            std::println("| {}, {} in flight | {:.0f} a second | {:.0f} plain commands a second | {:.2f} |",
-                         name, in_flight, benchmark::median(all), floor, benchmark::median(all) / floor);
+        for (auto const& [name, all] :
+             {std::pair("commands", puts), std::pair("transfers", transfers)})
+            std::println(
+                "| {}, {} in flight | {:.0f} a second | {:.0f} plain commands a second | {:.2f} |",
+                name, in_flight, benchmark::median(all), floor, benchmark::median(all) / floor);
     }
 
     bank.settle();
@@ -243,8 +250,8 @@ void compare_rates()
         benchmark::run_until(bank.io, [] { return credits == 3; });
     }
     auto const answer = benchmark::median(answers), arrival = benchmark::median(arrivals);
-    std::println("| from a call to its credit | {:.2f} ms | {:.2f} ms to its answer | {:.2f} |", arrival,
-                 answer, arrival / answer);
+    std::println("| from a call to its credit | {:.2f} ms | {:.2f} ms to its answer | {:.2f} |",
+                 arrival, answer, arrival / answer);
 
     std::size_t const timers = is_smoke ? 20 : 2000;
     for (std::size_t n = 0; n != timers; ++n)
@@ -254,8 +261,9 @@ void compare_rates()
     std::vector<double> delays;
     for (auto const& [key, delay] : timer_delays)
         delays.push_back(delay);
-    std::println("| a timer's delay at 500 a second: median; 99th percentile | {:.1f}; {:.1f} ms | | |",
-                 percentile(delays, 0.5), percentile(delays, 0.99));
+    std::println(
+        "| a timer's delay at 500 a second: median; 99th percentile | {:.1f}; {:.1f} ms | | |",
+        percentile(delays, 0.5), percentile(delays, 0.99));
 }
 
 std::size_t heap_bytes()
@@ -267,7 +275,9 @@ std::size_t heap_bytes()
 void measure_many()
 {
     long const count = is_smoke ? 5000 : 5'000'000;
-    auto const key_of = [count](long n) { return "user" + std::to_string(n * 2'654'435'761 % count); };
+    auto const key_of = [count](long n) {
+        return "user" + std::to_string(n * 2'654'435'761 % count);
+    };
     asio::io_context io;
     perdure::durable_entities<account, command> bank(io, {.directory = root + "many"});
     run(io, bank.async_open());
@@ -302,10 +312,12 @@ void measure_many()
     auto const each = [&](std::size_t bytes) {
         return static_cast<double>(bytes - before) / static_cast<double>(count) - own;
     };
-    std::println("| {} entities on one disk, a fifth with a timer: bytes of each besides its data, idle; "
-                 "during a snapshot | {:.0f}; {:.0f} | | |",
-                 count, each(heap_bytes()), each(most_heap));
-    std::println("| the longest command during their snapshot and its trial | {:.1f} ms | | |", longest);
+    std::println(
+        "| {} entities on one disk, a fifth with a timer: bytes of each besides its data, idle; "
+        "during a snapshot | {:.0f}; {:.0f} | | |",
+        count, each(heap_bytes()), each(most_heap));
+    std::println("| the longest command during their snapshot and its trial | {:.1f} ms | | |",
+                 longest);
 }
 
 template <bool IsNoexcept>
@@ -315,7 +327,8 @@ double rate_of_large()
     perdure::durable_entities<document<IsNoexcept>, long> all(
         io, {.directory = root + "large" + std::to_string(int{IsNoexcept})});
     run(io, all.async_open());
-    return rate(io, 64, [&](long n, auto done) { all["one"].async_execute(n % 1000, done); }, at_once);
+    return rate(
+        io, 64, [&](long n, auto done) { all["one"].async_execute(n % 1000, done); }, at_once);
 }
 
 } // namespace
@@ -332,9 +345,10 @@ int main(int argc, char** argv)
         if (last != "rates") {
             measure_many();
             auto const copied = rate_of_large<false>(), in_place = rate_of_large<true>();
-            std::println("| commands for an entity of 1 MiB, 64 in flight | {:.0f} a second | {:.0f} with "
-                         "`noexcept` | {:.2f} |",
-                         copied, in_place, copied / in_place);
+            std::println(
+                "| commands for an entity of 1 MiB, 64 in flight | {:.0f} a second | {:.0f} with "
+                "`noexcept` | {:.2f} |",
+                copied, in_place, copied / in_place);
         }
     } catch (std::exception const& e) {
         std::println(stderr, "{}", e.what());

@@ -149,11 +149,14 @@ asio::awaitable<void> on_shards(asio::io_context& io, std::uint32_t before, std:
                                            .nodes = {{1, "127.0.0.1:0"}},
                                            .shards = shards};
     perdure::sharded_entities<account, command> bank(io, options);
-    perdure::restore_shards(bank, backup_in("wallet/backup-" + std::to_string(before)), {.shards = before});
-    perdure::sharded_backup const copy(io, bank, backup_in("wallet/backup-" + std::to_string(shards)));
+    perdure::restore_shards(bank, backup_in("wallet/backup-" + std::to_string(before)),
+                            {.shards = before});
+    perdure::sharded_backup const copy(io, bank,
+                                       backup_in("wallet/backup-" + std::to_string(shards)));
     co_await bank.async_open();
 
-    co_await bank["ann"].async_execute_once("request-1", pay{"bob", 100}); // It has no second effect.
+    co_await bank["ann"].async_execute_once("request-1",
+                                            pay{"bob", 100}); // It has no second effect.
     if (!co_await bank["ann"].async_execute(settle{"hotel", "inn"}))
         co_await bank["inn"].async_execute(pay{"cid", 50});
     co_await send_mail(bank, 1);

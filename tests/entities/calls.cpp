@@ -167,7 +167,8 @@ ON_ALL_ENGINES("appear with their first command, and can be listed and erased")
     for (std::string const key : {"user/3", "ann", "user/1", "user/2", "user/4", "user/5", "v", ""})
         s.get(s[key].template async_execute<deposit>(7));
     CHECK(s.template get<long>(s["ann"].async_query(&account::booking, 0)) == 7);
-    CHECK(s.template run<long>(s["ann"].async_query(&account::booking, 1)).first == errc::query_threw);
+    CHECK(s.template run<long>(s["ann"].async_query(&account::booking, 1)).first ==
+          errc::query_threw);
     auto const times = [](account const& a, int factor) { return factor * a.balance(); };
     CHECK(s.template get<long>(s["ann"].async_query(times, 3)) == 21);
 
@@ -230,7 +231,8 @@ ON_ALL_ENGINES("timers fire on time, can be replaced and cancelled, and survive 
     CHECK(s.bookings("ann") == std::vector<long>{1, 4});
 }
 
-TEMPLATE_TEST_CASE("entities: one wrong clock of three fires no timer early", "", in_group, on_shards)
+TEMPLATE_TEST_CASE("entities: one wrong clock of three fires no timer early", "", in_group,
+                   on_shards)
 {
     auto const wrong = GENERATE(1U, 2U, 3U);
     service<TestType> s;
@@ -254,8 +256,9 @@ ON_ALL_ENGINES("events wait until they are acknowledged, and keep their ids")
 
     boost::asio::cancellation_signal stop;
     std::optional<error_code> cancelled;
-    s.on(1).async_receive("other", boost::asio::bind_cancellation_slot(
-                                       stop.slot(), [&](error_code ec, batch const&) { cancelled = ec; }));
+    s.on(1).async_receive("other",
+                          boost::asio::bind_cancellation_slot(
+                              stop.slot(), [&](error_code ec, batch const&) { cancelled = ec; }));
     stop.emit(boost::asio::cancellation_type::total);
 
     std::set<std::string> ids;
@@ -333,11 +336,13 @@ ON_ALL_ENGINES("idempotency keys belong to their entity, and do not keep an over
     s.get(s["ann"].async_execute(announce{"one"}));
     s.get(s["ann"].async_execute(announce{"two"}));
     for (member_id id = 1; id <= s.size; ++id) {
-        auto const refused = s.run(s.on(id)["ann"].async_execute_once("k", announce{"three"})).first;
+        auto const refused =
+            s.run(s.on(id)["ann"].async_execute_once("k", announce{"three"})).first;
         CHECK(refused == errc::overloaded);
         CHECK_THAT(refused.what(), Catch::Contains("waiting_max"));
     }
-    CHECK(s.template get<long>(s["ann"].async_execute(pay{"bob", 1})) == -1); // Another destination.
+    CHECK(s.template get<long>(s["ann"].async_execute(pay{"bob", 1})) ==
+          -1); // Another destination.
     texts seen;
     s.consume([&](batch const& events) {
         for (auto const& e : events)
@@ -413,7 +418,8 @@ TEST_CASE("entities: a shard that continues from an older copy loses no new mess
     auto const voters = f.voters();
     // Two copies of the first shard go, and the second shard keeps its majority.
     auto lost = voters[0];
-    std::ranges::stable_partition(lost, [&](auto id) { return !std::ranges::contains(voters[1], id); });
+    std::ranges::stable_partition(lost,
+                                  [&](auto id) { return !std::ranges::contains(voters[1], id); });
     auto const heir = lost.back();
     lost.pop_back();
     REQUIRE(!std::ranges::contains(voters[1], lost.front()));

@@ -60,7 +60,8 @@ TEST_CASE("cow_set: agrees with a map, and its copies stay as they were")
         }
         CHECK(agrees);
         views.emplace_back(s, m);
-        CHECK(std::ranges::all_of(views, [](auto const& v) { return are_equal(v.first, v.second); }));
+        CHECK(
+            std::ranges::all_of(views, [](auto const& v) { return are_equal(v.first, v.second); }));
     }
 }
 

@@ -178,8 +178,9 @@ TEST_CASE("entity state: a message that is too large becomes a dead letter, and 
         REQUIRE(now < perdure::time_point(1min));
         auto const work = step(d, s, now);
         for (auto const& delivery : work.deliveries) {
-            bool const fits = std::ranges::none_of(
-                delivery.messages, [](auto const& m) { return std::get<deposit>(m.command).cents == 3; });
+            bool const fits = std::ranges::none_of(delivery.messages, [](auto const& m) {
+                return std::get<deposit>(m.command).cents == 3;
+            });
             if (fits)
                 s.apply(delivery, {});
             d.on_delivered(0, fits ? perdure::error_code() : errc::too_large, 0, now);
@@ -204,7 +205,8 @@ TEST_CASE("entity state: a group that lacks a kind of command gets no such messa
     CHECK_THROWS_WITH(codec::encode(d, older), Catch::Contains("does not know this message"));
 }
 
-TEST_CASE("entity state: all follows its key to other shards, without the messages that have arrived")
+TEST_CASE(
+    "entity state: all follows its key to other shards, without the messages that have arrived")
 {
     auto const shards = GENERATE(1U, 2U, 3U, 4U);
     std::vector<state> old(2), next(shards);

@@ -250,7 +250,8 @@ void shard_operations(sharded<account, long>& node)
 }
 
 // Tries entities/entity_ref.hpp entities/entities.hpp
-void entity_operations(sharded_entities<account, long>& bank, durable_entities<account, long>& local,
+void entity_operations(sharded_entities<account, long>& bank,
+                       durable_entities<account, long>& local,
                        dead_letter<std::variant<long>> const& letter)
 {
     TRY(bank["key"].async_execute(1L, token));

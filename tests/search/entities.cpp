@@ -95,6 +95,11 @@ struct wallet {
     }
 };
 
+void draw(run const& r, perdure::entity_options& o)
+{
+    r.draw("waiting_max", o.waiting_max, {1, 5});
+}
+
 class wallet_service {
     using bank = perdure::sharded_entities<wallet, wallet_command, long, world>;
     using books = std::map<std::string, wallet>;
@@ -133,7 +138,7 @@ public:
             options_.storage.snapshot_every_bytes = 1000;
             options_.consensus.bytes_kept = 100;
         }
-        r.draw("waiting_max", own_.waiting_max, {1, 5});
+        draw(r, own_);
         r.draw("every", backup_.every, {100ms, 5s});
         for (member_id id = 1; id <= nodes_max; ++id)
             nodes_.push_back({id, cluster_[text("node", id)]});
@@ -182,8 +187,14 @@ public:
     }
 
 private:
-    std::uint64_t now() const { return static_cast<std::uint64_t>(cluster_.unix_time() / 1'000'000); }
-    perdure::sharded_node place(member_id id) const { return {id, nodes_[id - 1].host.address(7000)}; }
+    std::uint64_t now() const
+    {
+        return static_cast<std::uint64_t>(cluster_.unix_time() / 1'000'000);
+    }
+    perdure::sharded_node place(member_id id) const
+    {
+        return {id, nodes_[id - 1].host.address(7000)};
+    }
     node& any(random_stream& random) { return nodes_[random.below(nodes_.size())]; }
     static auto storage(std::shared_ptr<test::object_store> const& objects)
     {
@@ -195,10 +206,11 @@ private:
 
     static std::shared_ptr<void> open(node& n, std::shared_ptr<process> const& p)
     {
-        p->node.value().async_open(n.host.handler("opening", [&is_open = p->is_open](error_code ec) {
-            require(!ec, "an intact node does not open: ", ec.what());
-            is_open = true;
-        }));
+        p->node.value().async_open(
+            n.host.handler("opening", [&is_open = p->is_open](error_code ec) {
+                require(!ec, "an intact node does not open: ", ec.what());
+                is_open = true;
+            }));
         n.running = p;
         return p;
     }
@@ -229,9 +241,11 @@ private:
         o.shards = new_shards_;
         o.nodes = {{1, spare_.host.address(7000)}};
         auto const p = std::make_shared<process>();
-        auto const image = std::make_shared<test::object_store>(objects_->objects, objects_->version);
+        auto const image =
+            std::make_shared<test::object_store>(objects_->objects, objects_->version);
         try {
-            perdure::restore_shards(p->node.emplace(spare_.host.world(), o), storage(image), *point_);
+            perdure::restore_shards(p->node.emplace(spare_.host.world(), o), storage(image),
+                                    *point_);
         } catch (boost::system::system_error const& e) {
             require(point_->unix_ms != perdure::restore_point().unix_ms &&
                         e.code() == errc::no_snapshot,
@@ -272,20 +286,22 @@ private:
     /// It drops each fifth batch.
     void consume(bank& b)
     {
-        b.async_receive("books", [this, &b](error_code ec, perdure::event_batch<long> const& batch) {
-            if (ec)
-                return;
-            for (auto const& e : batch) {
-                auto& ids = event_ids_[e.key];
-                require(e.value <= std::ssize(ids) + 1, "an event is lost or overtaken");
-                if (e.value > std::ssize(ids))
-                    ids.push_back(e.id);
-                require(ids[static_cast<std::size_t>(e.value - 1)] == e.id, "an event has a new id");
-            }
-            if (++batches_ % 5 != 0)
-                batch.acknowledge();
-            consume(b);
-        });
+        b.async_receive(
+            "books", [this, &b](error_code ec, perdure::event_batch<long> const& batch) {
+                if (ec)
+                    return;
+                for (auto const& e : batch) {
+                    auto& ids = event_ids_[e.key];
+                    require(e.value <= std::ssize(ids) + 1, "an event is lost or overtaken");
+                    if (e.value > std::ssize(ids))
+                        ids.push_back(e.id);
+                    require(ids[static_cast<std::size_t>(e.value - 1)] == e.id,
+                            "an event has a new id");
+                }
+                if (++batches_ % 5 != 0)
+                    batch.acknowledge();
+                consume(b);
+            });
     }
 
     void change(random_stream& random, bool drains)
@@ -359,7 +375,8 @@ private:
         long sum = 0;
         for (auto const& key : ask<std::vector<std::string>>(n, b.async_list()))
             all[key] = ask<std::optional<wallet>>(n, b[key].async_get()).value();
-        for (auto const& letter : ask<std::vector<bank::dead_letter_type>>(n, b.async_dead_letters())) {
+        for (auto const& letter :
+             ask<std::vector<bank::dead_letter_type>>(n, b.async_dead_letters())) {
             sum += std::get<credit>(letter.command).cents;
             reached("dead letters");
         }

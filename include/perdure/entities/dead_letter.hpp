@@ -21,7 +21,10 @@ struct dead_letter {
     bool has_arrived = true;
 
     /// For Boost.Serialization.
-    void serialize(auto& archive, unsigned) { archive& id& sender& key& command& reason& has_arrived; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& id& sender& key& command& reason& has_arrived;
+    }
 };
 
 } // namespace perdure

@@ -39,9 +39,10 @@ namespace perdure {
 namespace detail {
 
 template <class Entity, class Command, class Event, class World, template <class...> class Kept>
-using entities_base = Kept<entity_state<Entity, Command, Event>,
-                           typename entity_state<Entity, Command, Event>::command, World,
-                           archive_command_codec<typename entity_state<Entity, Command, Event>::command>>;
+using entities_base =
+    Kept<entity_state<Entity, Command, Event>,
+         typename entity_state<Entity, Command, Event>::command, World,
+         archive_command_codec<typename entity_state<Entity, Command, Event>::command>>;
 
 /// The options and the engine of a durable, replicated or sharded state.
 template <class... Types>
@@ -126,7 +127,8 @@ public:
     {
         return detail::ask_all_shards<state_type, std::string>(
             calls(),
-            detail::encoded_query<state_type>(&state_type::list, page.prefix, page.after, page.size),
+            detail::encoded_query<state_type>(&state_type::list, page.prefix, page.after,
+                                              page.size),
             page.size, std::identity(), std::forward<Token>(token));
     }
 
@@ -140,13 +142,15 @@ public:
      *                                   invalid_argument: this process is a client.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and loses nothing.
      */
-    template <asio::completion_token_for<void(error_code, event_batch<Event>)> Token =
-                  asio::deferred_t>
+    template <
+        asio::completion_token_for<void(error_code, event_batch<Event>)> Token = asio::deferred_t>
     [[nodiscard]] auto async_receive(std::string_view consumer, Token&& token = {})
     {
         return detail::ask<event_batch<Event>>(
             driver_.shared(),
-            [name = std::string(consumer)](driver& d, auto who) { d.receive(name, std::move(who)); },
+            [name = std::string(consumer)](driver& d, auto who) {
+                d.receive(name, std::move(who));
+            },
             std::forward<Token>(token));
     }
 

@@ -136,7 +136,8 @@ private:
     template <class, class, class, class, template <class...> class>
     friend class basic_entities;
 
-    entity_ref(std::shared_ptr<Engine> e, std::string key) : engine_(std::move(e)), key_(std::move(key))
+    entity_ref(std::shared_ptr<Engine> e, std::string key)
+        : engine_(std::move(e)), key_(std::move(key))
     {
     }
 
@@ -144,9 +145,10 @@ private:
     auto start(Identity identity, Given&& command, Token&& token) const
     {
         constexpr auto index = boost::mp11::mp_find<variant, Kind>::value;
-        static_assert(index != std::variant_size_v<variant>,
-                      "pass one of the entity's kinds of commands, because each has its own result; "
-                      "for a std::variant, use std::visit");
+        static_assert(
+            index != std::variant_size_v<variant>,
+            "pass one of the entity's kinds of commands, because each has its own result; "
+            "for a std::variant, use std::visit");
         using result = typename State::template apply_of<Kind>::result;
         detail::refuse_view<entity, result>();
         return detail::execute_entity_command<State, detail::own_entity_commands + index, result>(
@@ -169,8 +171,9 @@ private:
             if constexpr (detail::may_list_query<entity, F>)
                 if (detail::number_of_query<entity>(f))
                     listed = detail::encoded_query<entity>(f, args...);
-            auto finish = [bound = detail::bind_query<entity>(std::move(f), std::forward<Args>(args)...)](
-                              typename State::answer const& a) mutable -> result {
+            auto finish =
+                [bound = detail::bind_query<entity>(std::move(f), std::forward<Args>(args)...)](
+                    typename State::answer const& a) mutable -> result {
                 if (auto const* const copy = std::get_if<entity>(&a))
                     return bound(*copy);
                 result answered{};

@@ -37,7 +37,8 @@ public:
     /// An empty batch, as it comes with an error.
     event_batch() = default;
     /// @cond
-    event_batch(std::vector<entity_event<Event>> events, detail::shared_function<void()> acknowledge)
+    event_batch(std::vector<entity_event<Event>> events,
+                detail::shared_function<void()> acknowledge)
         : events_(std::move(events)), acknowledge_(std::move(acknowledge))
     {
     }

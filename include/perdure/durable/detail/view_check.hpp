@@ -88,7 +88,8 @@ template <class Wanted, class... Parts, int Depth>
 inline constexpr bool part_holds<Wanted, std::variant<Parts...>, Depth> =
     (holds<Wanted, Parts, Depth>() || ...);
 template <class Wanted, class T, class Error, int Depth>
-inline constexpr bool part_holds<Wanted, std::expected<T, Error>, Depth> = holds<Wanted, Error, Depth>();
+inline constexpr bool part_holds<Wanted, std::expected<T, Error>, Depth> =
+    holds<Wanted, Error, Depth>();
 
 template <class Wanted, class T, int Depth>
 constexpr bool holds()

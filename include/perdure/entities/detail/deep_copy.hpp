@@ -25,7 +25,8 @@ struct pointers_to_changing_data {
 
 /// Its copy constructor is missing, or would share data. A class with its own constructors is trusted.
 template <class T>
-concept has_no_deep_copy = holds<pointers_to_changing_data, T>() || !std::is_copy_constructible_v<T>;
+concept has_no_deep_copy =
+    holds<pointers_to_changing_data, T>() || !std::is_copy_constructible_v<T>;
 
 /// A copy that later changes of the original do not reach.
 template <class T>

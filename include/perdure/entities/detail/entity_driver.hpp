@@ -75,13 +75,14 @@ public:
                 end_ = explained(asio::error::invalid_argument,
                                  "async_receive on a client; events arrive on the nodes");
         } else {
-            engine_->on_change(on_loop([this, weak = std::weak_ptr(group), is_open = false](error_code ec) mutable {
-                if (ec)
-                    return on_end(ec);
-                if (!std::exchange(is_open, true))
-                    weak.expired() ? lead(0, engine_) : await_leader(weak.lock(), 0);
-                step(0);
-            }));
+            engine_->on_change(on_loop(
+                [this, weak = std::weak_ptr(group), is_open = false](error_code ec) mutable {
+                    if (ec)
+                        return on_end(ec);
+                    if (!std::exchange(is_open, true))
+                        weak.expired() ? lead(0, engine_) : await_leader(weak.lock(), 0);
+                    step(0);
+                }));
         }
     }
 
@@ -90,7 +91,8 @@ public:
         if (end_)
             return who->complete_all(end_, {});
         auto& c = consumers_[consumer];
-        std::erase_if(c.receivers, [](auto const& r) { return r->empty(); }); // They were cancelled.
+        std::erase_if(c.receivers,
+                      [](auto const& r) { return r->empty(); }); // They were cancelled.
         c.receivers.push_back(std::move(who));
         hand_out(consumer);
     }
@@ -98,7 +100,8 @@ public:
     void on_lead(std::uint32_t shard, std::shared_ptr<state_engine> const& copy) override
     {
         if (copy)
-            copy->on_change(on_loop([this, shard](error_code ec) { ec ? resign(shard) : step(shard); }));
+            copy->on_change(
+                on_loop([this, shard](error_code ec) { ec ? resign(shard) : step(shard); }));
         copy ? lead(shard, copy) : resign(shard);
     }
 
@@ -161,22 +164,23 @@ private:
 
     void await_leader(std::shared_ptr<replicated_group> const& group, member_id known)
     {
-        group->leaders().wait(known, on_loop([this, weak = std::weak_ptr(group)](error_code ec,
-                                                                                 member_id leader) {
-                                  auto const g = weak.lock();
-                                  if (ec || !g)
-                                      return;
-                                  if constexpr (std::is_same_v<Engine, state_engine>)
- leader == g->options().self ? lead(0, engine_) : resign(0);
-                                  await_leader(g, leader);
-                              }));
+        group->leaders().wait(
+            known, on_loop([this, weak = std::weak_ptr(group)](error_code ec, member_id leader) {
+                auto const g = weak.lock();
+                if (ec || !g)
+                    return;
+                if constexpr (std::is_same_v<Engine, state_engine>)
+                    leader == g->options().self ? lead(0, engine_) : resign(0);
+                await_leader(g, leader);
+            }));
     }
 
     void lead(std::uint32_t number, std::shared_ptr<state_engine> const& copy)
     {
         if (has_ended())
             return;
-        auto& s = led_[number] = std::make_shared<led_shard>(number, copy, dispatcher(number, options_));
+        auto& s = led_[number] =
+            std::make_shared<led_shard>(number, copy, dispatcher(number, options_));
         copy->host().add_problem_source(
             [weak = shard_handle(s), world = world_](std::vector<health_problem>& all) {
                 auto const shard = weak.lock();
@@ -193,7 +197,8 @@ private:
         if (s && s.mapped()->symptoms != decltype(led_shard::symptoms)())
             run_on(executor_, on_loop([copy = s.mapped()->copy] { copy->check_health(); }));
         for (auto& [name, c] : consumers_)
-            std::erase_if(c.offers, [&](auto const& o) { return s && o.first.lock() == s.mapped(); });
+            std::erase_if(c.offers,
+                          [&](auto const& o) { return s && o.first.lock() == s.mapped(); });
     }
 
     // -- steps
@@ -258,15 +263,15 @@ private:
         for (auto& d : work.deliveries) {
             auto const to = d.messages.front().shard;
             execute(to, std::move(d),
-                    reporting(s, [to](dispatcher& core, time_point now, error_code ec, result const& r) {
-                        core.on_delivered(to, ec, ec ? 0 : std::get<0>(r.value).clock, now);
-                    }));
+                    reporting(
+                        s, [to](dispatcher& core, time_point now, error_code ec, result const& r) {
+                            core.on_delivered(to, ec, ec ? 0 : std::get<0>(r.value).clock, now);
+                        }));
         }
         if (work.upkeep)
             execute(s->number, std::move(*work.upkeep),
-                    reporting(s, [](dispatcher& core, time_point now, error_code ec, result const&) {
-                        core.on_upkeep(ec, now);
-                    }));
+                    reporting(s, [](dispatcher& core, time_point now, error_code ec,
+                                    result const&) { core.on_upkeep(ec, now); }));
         for (auto& [consumer, events] : work.batches) {
             consumers_[consumer].offers.emplace_back(s, std::move(events));
             hand_out(consumer);
@@ -284,10 +289,12 @@ private:
             auto [shard, events] = std::move(c.offers.front());
             c.offers.pop_front();
             auto const end = std::make_shared<batch_end>(
-                starts, reporting(shard, [consumer](dispatcher& core, time_point now, bool is_done) {
+                starts,
+                reporting(shard, [consumer](dispatcher& core, time_point now, bool is_done) {
                     core.on_consumed(consumer, is_done, now);
                 }));
-            c.receivers.front()->complete_front({}, batch(std::move(events), [end] { (*end)(true); }));
+            c.receivers.front()->complete_front({},
+                                                batch(std::move(events), [end] { (*end)(true); }));
         }
         if (c.offers.empty() && c.receivers.empty())
             consumers_.erase(consumer);

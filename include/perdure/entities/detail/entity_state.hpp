@@ -53,8 +53,15 @@ struct entity_apply {
                   "Command and Event as the entities");
     static constexpr bool is_strong =
         strong_apply<Entity> ||
-        (takes_context ? requires(Entity& e, Alternative const& a, Context& c) { { e.apply(a, c) } noexcept; }
-                       : requires(Entity& e, Alternative const& a) { { e.apply(a) } noexcept; });
+        (takes_context ? requires(Entity& e, Alternative const& a, Context& c) {
+            {
+                e.apply(a, c)
+            } noexcept;
+        } : requires(Entity& e, Alternative const& a) {
+            {
+                e.apply(a)
+            } noexcept;
+        });
 
     static auto call(Entity& e, Alternative const& a, [[maybe_unused]] Context& c)
     {
@@ -167,7 +174,9 @@ public:
     using answer = std::variant<Entity, std::vector<std::byte>>;
     answer copy(std::string const& key) const
     {
-        return read(key, [](Entity const& e) { return answer(std::in_place_index<0>, detail::deep_copy(e)); });
+        return read(key, [](Entity const& e) {
+            return answer(std::in_place_index<0>, detail::deep_copy(e));
+        });
     }
     answer ask(std::string const& key, std::uint32_t number,
                std::vector<std::byte> const& arguments) const
@@ -175,12 +184,13 @@ public:
         memory_source in(arguments);
         memory_sink out;
         if constexpr (has_queries<Entity>)
-            if (read(key, [&](Entity const& e) { return detail::answer_query(e, number, in, out); }))
+            if (read(key,
+                     [&](Entity const& e) { return detail::answer_query(e, number, in, out); }))
                 return answer(std::in_place_index<1>, out.release());
         throw boost::system::system_error(errc::unsupported_version);
     }
-    std::vector<std::string> list(std::string const& prefix, std::optional<std::string> const& after,
-                                  std::uint32_t size) const
+    std::vector<std::string> list(std::string const& prefix,
+                                  std::optional<std::string> const& after, std::uint32_t size) const
     {
         std::vector<std::string> keys;
         auto const first = t_.entities.lower_bound(after ? (std::max)(*after, prefix) : prefix);
@@ -196,13 +206,12 @@ public:
     std::vector<letter> dead_letters(std::uint32_t size) const
     {
         std::vector<letter> some;
-        t_.letters.visit({}, [&](auto const& l) {
-            return some.size() != size && (some.push_back(*l), true);
-        });
+        t_.letters.visit(
+            {}, [&](auto const& l) { return some.size() != size && (some.push_back(*l), true); });
         return some;
     }
-    static constexpr std::tuple queries{&entity_state::get, &entity_state::copy, &entity_state::ask, &entity_state::list,
-                                        &entity_state::dead_letters};
+    static constexpr std::tuple queries{&entity_state::get, &entity_state::copy, &entity_state::ask,
+                                        &entity_state::list, &entity_state::dead_letters};
 
     // -- for a restore: see restore_shards
 
@@ -234,15 +243,19 @@ public:
         auto const keep = [this](auto const& e) { t_.add(e); };
         take(old.entities, own_key, keep);
         take(old.timers, own_key, keep);
-        take(old.letters, [](letter const& l) -> auto& { return l.has_arrived ? l.key : l.sender; }, keep);
-        take(old.events, [](auto const& e) -> auto& { return e.event.key; },
-             [this](auto e) {
-                 e.edit().number = ++t_.clock;
-                 t_.add(std::move(e));
-             });
+        take(
+            old.letters, [](letter const& l) -> auto& { return l.has_arrived ? l.key : l.sender; },
+            keep);
+        take(
+            old.events, [](auto const& e) -> auto& { return e.event.key; },
+            [this](auto e) {
+                e.edit().number = ++t_.clock;
+                t_.add(std::move(e));
+            });
         // They stay with their sender, whose later messages must follow them.
-        take(old.messages, [](auto const& m) -> auto& { return m.sender; },
-             [&](auto const& m) { adoption_.messages.emplace_back(old_keys.shard(), m); });
+        take(
+            old.messages, [](auto const& m) -> auto& { return m.sender; },
+            [&](auto const& m) { adoption_.messages.emplace_back(old_keys.shard(), m); });
     }
     void adopted(shard_keys const& keys)
     {
@@ -280,7 +293,8 @@ private:
     std::string next_id(shard_keys const& keys)
     {
         return std::to_string(keys.shard()) + '-' +
-               std::to_string(t_.time.time_since_epoch().count()) + '-' + std::to_string(++t_.clock);
+               std::to_string(t_.time.time_since_epoch().count()) + '-' +
+               std::to_string(++t_.clock);
     }
     static std::uint64_t& of_shard(std::vector<std::uint64_t>& all, std::uint32_t shard)
     {
@@ -325,7 +339,8 @@ private:
         t_.waiting_max = u.waiting_max.value_or(t_.waiting_max);
         for (auto const& lost : u.undeliverable)
             if (auto const* const m = t_.messages.find({lost.shard, lost.number})) {
-                t_.add(cow(letter{next_id(info.keys), m->sender, m->key, m->command, lost.reason, false}));
+                t_.add(cow(
+                    letter{next_id(info.keys), m->sender, m->key, m->command, lost.reason, false}));
                 t_.remove_messages(lost.shard, lost.number, lost.number);
             }
         for (auto const& a : u.delivered)
@@ -361,11 +376,13 @@ private:
     {
         context actions(key, sender, t_.time, info.version);
         try {
-            std::visit([&](auto const& one) { static_cast<void>(this->run(one, actions, info.keys)); }, c);
+            std::visit(
+                [&](auto const& one) { static_cast<void>(this->run(one, actions, info.keys)); }, c);
         } catch (std::bad_alloc const&) {
             throw;
         } catch (...) {
-            t_.add(cow(letter{next_id(info.keys), sender, key, c, text_of(std::current_exception())}));
+            t_.add(
+                cow(letter{next_id(info.keys), sender, key, c, text_of(std::current_exception())}));
         }
     }
 
@@ -426,8 +443,8 @@ private:
             send(key, std::move(m.key), detail::unshared(m.command), keys);
         for (auto& e : actions.events_) {
             auto id = next_id(keys);
-            t_.add(cow(queued_event<Event>{std::move(e.consumer), t_.clock,
-                                           {std::move(id), key, detail::unshared(e.event)}}));
+            t_.add(cow(queued_event<Event>{
+                std::move(e.consumer), t_.clock, {std::move(id), key, detail::unshared(e.event)}}));
         }
         for (auto& timer : actions.timers_) {
             t_.remove_timers(key, timer.name);
@@ -444,7 +461,8 @@ private:
     void send(std::string const& sender, std::string key, variant c, shard_keys const& keys)
     {
         auto const shard = keys.shard_of(key);
-        t_.add(cow(entity_message<variant>{shard, ++t_.clock, sender, std::move(key), std::move(c)}));
+        t_.add(
+            cow(entity_message<variant>{shard, ++t_.clock, sender, std::move(key), std::move(c)}));
     }
 
     tables_type t_;

@@ -35,7 +35,10 @@ struct keyed_entity {
     Entity value{};
 
     void serialize(auto& archive, unsigned) { archive& key& value; }
-    friend keyed_entity cow_copy(keyed_entity const& e) { return {e.key, detail::deep_copy(e.value)}; }
+    friend keyed_entity cow_copy(keyed_entity const& e)
+    {
+        return {e.key, detail::deep_copy(e.value)};
+    }
 };
 
 template <class Variant>
@@ -135,7 +138,9 @@ struct entity_tables {
     /// Removes the timer of this name, or without one, all timers of the entity.
     void remove_timers(view key, std::optional<view> name)
     {
-        auto const is_due = [&](timer const& t) { return t.key == key && (!name || t.name == name); };
+        auto const is_due = [&](timer const& t) {
+            return t.key == key && (!name || t.name == name);
+        };
         std::pair const first(key, name.value_or(view()));
         timers.visit(timers.lower_bound(first), [&](cow<timer> const& t) {
             return is_due(*t) && timers_by_time.erase(time_of()(*t));
@@ -211,7 +216,8 @@ struct entity_tables {
         std::uint16_t stored = 0;
         archive >> stored;
         if (stored != format)
-            throw_archive_error(errc::unsupported_version, "a newer perdure has saved these entities");
+            throw_archive_error(errc::unsupported_version,
+                                "a newer perdure has saved these entities");
         archive >> clock >> time >> waiting_max >> received.edit() >> heard;
         load_table<entity>(archive);
         load_table<timer>(archive);
@@ -244,7 +250,8 @@ private:
             if (load.is_discarded)
                 watch_part_of_copy(load.original, *element);
             else if (!add(std::move(element)))
-                throw_archive_error(errc::malformed, "the tables of entities contradict themselves");
+                throw_archive_error(errc::malformed,
+                                    "the tables of entities contradict themselves");
         }
     }
 

@@ -45,7 +45,8 @@ inline void execute_in(state_engine& e, shard_key, waiting_operation& who, any_c
 {
     e.execute(who, command, nullptr);
 }
-inline void execute_in(sharded_engine& e, shard_key key, waiting_operation& who, any_command& command)
+inline void execute_in(sharded_engine& e, shard_key key, waiting_operation& who,
+                       any_command& command)
 {
     e.execute(who, command, nullptr, key);
 }
@@ -108,8 +109,8 @@ shard_query encoded_query(Query query, Args&&... args)
 
 /// Asks one shard for an `Answer`, and completes with `finish(answer)`, which may throw.
 template <class State, class Answer, class Engine, class Finish, class Token>
-auto ask_shard(std::shared_ptr<Engine> const& engine, shard_key key, shard_query query, Finish finish,
-               Token&& token)
+auto ask_shard(std::shared_ptr<Engine> const& engine, shard_key key, shard_query query,
+               Finish finish, Token&& token)
 {
     using result = std::decay_t<std::invoke_result_t<Finish&, Answer>>;
     return ask<result>(

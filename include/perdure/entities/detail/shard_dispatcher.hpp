@@ -132,7 +132,8 @@ public:
         for (auto const& m : std::span(undeliverable_).first(undeliverable_sent_))
             shards_.at(m.shard).is_blocked = false;
         undeliverable_.erase(undeliverable_.begin(),
-                             undeliverable_.begin() + static_cast<std::ptrdiff_t>(undeliverable_sent_));
+                             undeliverable_.begin() +
+                                 static_cast<std::ptrdiff_t>(undeliverable_sent_));
     }
 
     // -- health, as of the last step
@@ -146,19 +147,19 @@ public:
     void add_problems(std::vector<health_problem>& all, time_point now) const
     {
         if (dead_letters_ != 0)
-            all.push_back(make_problem(problem_kind::dead_letters,
-                                       "has messages or timers of entities that have failed",
-                                       "read them with async_dead_letters, and repeat or drop them"));
+            all.push_back(make_problem(
+                problem_kind::dead_letters, "has messages or timers of entities that have failed",
+                "read them with async_dead_letters, and repeat or drop them"));
         if (auto const to = troubled(shards_, now); to != shards_.end())
             all.push_back(make_problem(
                 problem_kind::messages_wait,
                 "has messages of entities that wait for shard " + std::to_string(to->first),
                 "repair or upgrade that shard, or send less", to->second.failure));
         if (auto const of = troubled(consumers_, now); of != consumers_.end())
-            all.push_back(make_problem(
-                problem_kind::consumer_stuck,
-                "has events of entities that wait for the consumer '" + of->first + '\'',
-                "receive and acknowledge them on every node"));
+            all.push_back(make_problem(problem_kind::consumer_stuck,
+                                       "has events of entities that wait for the consumer '" +
+                                           of->first + '\'',
+                                       "receive and acknowledge them on every node"));
     }
 
 private:
