@@ -9,6 +9,8 @@
 #include <perdure/entities/detail/entity_state.hpp>
 #include <perdure/entities/detail/shard_dispatcher.hpp>
 
+#include <boost/serialization/version.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -17,7 +19,31 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
+
+namespace entity_tests::states {
+
+template <int Version>
+struct counter {
+    long sum = 0, commands = 0;
+
+    void apply(long n)
+    {
+        sum += n;
+        ++commands;
+    }
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& sum;
+        if (version >= 1)
+            archive& commands;
+    }
+};
+
+} // namespace entity_tests::states
+
+BOOST_CLASS_VERSION(entity_tests::states::counter<1>, 1)
 
 namespace entity_tests::states {
 
@@ -46,7 +72,7 @@ dispatcher::work step(dispatcher& d, state const& s, perdure::time_point now = {
 }
 std::vector<long> bookings(state const& s, std::string const& key)
 {
-    return s.get(key).value_or(account()).bookings;
+    return s.read(key, [](account const& a) { return a.bookings; });
 }
 
 /// It has one row in each table.
@@ -136,7 +162,7 @@ TEST_CASE("entity state: a refused or throwing call changes nothing, and time ne
     CHECK(s.state_digest() == 5 + 2 * detail::digest_of(account()));
 
     call(s, "a", deposit{1}, {}, 10);
-    CHECK(s.get("a").value().booked_at == command_time(2s));
+    CHECK(s.tables().entities.find("a")->value.booked_at == command_time(2s));
     // A message is never refused.
     s.apply(detail::entity_delivery<command>{{}, 0, {{0, 99, "x", "a", pay{"b", 1}}}}, {});
     CHECK(s.tables().messages.size() == 2);
@@ -165,7 +191,7 @@ TEMPLATE_TEST_CASE("entity state: a copy shares no pointer", "", std::shared_ptr
     CHECK_THROWS(add(-9));
     auto const view = s.tables();
     add(1);
-    CHECK(*s.get("a").value().numbers.at(0) == 6);
+    CHECK(*s.tables().entities.find("a")->value.numbers.at(0) == 6);
     CHECK(*view.entities.find("a")->value.numbers.at(0) == 5);
 }
 
@@ -244,6 +270,68 @@ TEST_CASE(
         CHECK(bookings(next[own.shard()], key(n)) == std::vector<long>{-1, -2, -3, 1, 2, 3, 100});
         CHECK(state::keeps_key(detail::entity_idempotency_key(key(n), "request"), own));
     }
+}
+
+TEST_CASE("entity state: a restore keeps a dead letter that was just repeated")
+{
+    auto const shards = GENERATE(2U, 3U, 4U);
+    auto const key_in = [](std::uint32_t shard) {
+        std::string key = "k";
+        while (!shard_keys(shard, 2).contains(key))
+            key += 'k';
+        return key;
+    };
+    std::vector<state> old(2);
+    call(old[1], key_in(1), freeze{}, {1, 2});
+    call(old[0], key_in(0), pay{key_in(1), 1}, {0, 2});
+    dispatcher d(0, {});
+    old[1].apply(step(d, old[0]).deliveries.at(0), {.keys = {1, 2}});
+    old[1].apply(detail::letter_order{{}, old[1].dead_letters(1).at(0).id, true}, {.keys = {1, 2}});
+    std::size_t waiting = 0;
+    for (std::uint32_t n = 0; n != shards; ++n) {
+        state next;
+        for (std::uint32_t from = 0; from != 2; ++from)
+            next.adopt(old[from], {from, 2}, {n, shards});
+        next.adopted({n, shards});
+        waiting += next.tables().messages.size();
+    }
+    CHECK(waiting == 1);
+}
+
+struct versioned {
+    static constexpr std::uint8_t apply_version = 2;
+    using kinds = std::variant<deposit, leave>;
+
+    int apply(deposit const&, std::uint8_t version = apply_version) { return version; }
+    int apply(leave const&, perdure::entity_context<kinds>&, std::uint8_t version = apply_version)
+    {
+        return version;
+    }
+    void serialize(auto&, unsigned) {}
+};
+
+TEST_CASE("entity state: apply gets the version of its command, as that of a state does")
+{
+    detail::entity_state<versioned, versioned::kinds, std::string> s;
+    CHECK(std::get<3>(s.apply(detail::entity_call<deposit>{}, {.version = 1}).value) == 1);
+    CHECK(std::get<4>(s.apply(detail::entity_call<leave>{}, {.version = 1}).value) == 1);
+    CHECK(std::get<3>(s.apply(detail::entity_call<deposit>{}, {.version = 2}).value) == 2);
+}
+
+TEST_CASE("entity state: copies an entity in the class version that its caller knows")
+{
+    detail::entity_state<counter<1>, long, std::string> s;
+    s.apply(detail::entity_call<long>{{}, "a", 5}, {});
+    auto const read = [&s](detail::known_classes const& known) {
+        auto const bytes = s.copy("a", known).value();
+        perdure::memory_source source(bytes);
+        counter<0> older;
+        perdure::portable_codec{}.decode(source, older);
+        return older.sum;
+    };
+    CHECK_THROWS(read({}));
+    CHECK(read({{perdure::class_version::of<counter<1>>(0).name, 0}}) == 5);
+    CHECK(!s.copy("b", {}));
 }
 
 } // namespace entity_tests::states

@@ -127,9 +127,8 @@ public:
                   asio::deferred_t>
     [[nodiscard]] auto async_get(Token&& token = {}) const
     {
-        return detail::ask_shard<State, std::optional<entity>>(
-            engine_, key_, detail::encoded_query<State>(&State::get, key_), std::identity(),
-            std::forward<Token>(token));
+        return detail::ask_entity<State, false>(engine_, key_, std::nullopt, std::identity(),
+                                                std::forward<Token>(token));
     }
 
 private:
@@ -167,27 +166,22 @@ private:
                                  std::forward<Token>(token), key_.size());
         } else {
             using result = std::decay_t<detail::bound_result<F, entity, Args...>>;
+            constexpr bool may_be_listed = detail::may_list_query<entity, F>;
             std::optional<detail::shard_query> listed;
-            if constexpr (detail::may_list_query<entity, F>)
-                if (detail::number_of_query<entity>(f))
-                    listed = detail::encoded_query<entity>(f, args...);
+            if constexpr (may_be_listed) {
+                if (detail::number_of_query<entity>(f)) {
+                    auto const own = detail::encoded_query<entity>(f, args...);
+                    listed =
+                        detail::encoded_query<State>(&State::ask, key_, own.number, own.arguments);
+                }
+            }
             auto finish =
                 [bound = detail::bind_query<entity>(std::move(f), std::forward<Args>(args)...)](
-                    typename State::answer const& a) mutable -> result {
-                if (auto const* const copy = std::get_if<entity>(&a))
-                    return bound(*copy);
-                result answered{};
-                if constexpr (detail::may_list_query<entity, F>) {
-                    memory_source bytes(std::get<1>(a));
-                    portable_codec{}.decode(bytes, answered);
-                }
-                return answered;
+                    std::optional<entity> copy) mutable -> result {
+                return bound(std::as_const(copy ? *copy : copy.emplace()));
             };
-            auto request = listed ? detail::encoded_query<State>(&State::ask, key_, listed->number,
-                                                                 std::move(listed->arguments))
-                                  : detail::encoded_query<State>(&State::copy, key_);
-            return detail::ask_shard<State, typename State::answer>(
-                engine_, key_, std::move(request), std::move(finish), std::forward<Token>(token));
+            return detail::ask_entity<State, may_be_listed>(
+                engine_, key_, std::move(listed), std::move(finish), std::forward<Token>(token));
         }
     }
 

@@ -27,6 +27,9 @@ namespace perdure::detail {
 template <class Command>
 using as_variant = std::conditional_t<is_variant<Command>, Command, std::variant<Command>>;
 
+/// The class_versions of a caller, as a query carries them.
+using known_classes = std::vector<std::pair<std::string, std::uint32_t>>;
+
 template <class Variant>
 struct entity_message {
     std::uint32_t shard = 0;  ///< Of `key`.

@@ -65,8 +65,14 @@ struct entity_apply {
 
     static auto call(Entity& e, Alternative const& a, [[maybe_unused]] Context& c)
     {
-        if constexpr (takes_context)
+        // A state's `apply` has the version as its last parameter, whose default a replay must not get.
+        constexpr bool has_versions = apply_version_of<Entity> != 1;
+        if constexpr (has_versions && requires { e.apply(a, c, c.apply_version()); })
+            return e.apply(a, c, c.apply_version());
+        else if constexpr (takes_context)
             return e.apply(a, c);
+        else if constexpr (has_versions && requires { e.apply(a, c.apply_version()); })
+            return e.apply(a, c.apply_version());
         else if constexpr (exists)
             return e.apply(a);
     }
@@ -165,18 +171,21 @@ public:
         auto const* const found = t_.entities.find(key);
         return found ? f(found->value) : f(static_cast<Entity const&>(Entity()));
     }
-    std::optional<Entity> get(std::string const& key) const
+    /// The bytes of an entity, or of the result of a query that it lists. Nothing for an unknown entity.
+    using answer = std::optional<std::vector<std::byte>>;
+    /// @param known  the classes of a caller that cannot read the newest versions
+    answer copy(std::string const& key, known_classes const& known) const
     {
         auto const* const found = t_.entities.find(key);
-        return found ? std::optional(detail::deep_copy(found->value)) : std::nullopt;
-    }
-    /// The whole entity, or the encoded result of a query that it lists.
-    using answer = std::variant<Entity, std::vector<std::byte>>;
-    answer copy(std::string const& key) const
-    {
-        return read(key, [](Entity const& e) {
-            return answer(std::in_place_index<0>, detail::deep_copy(e));
-        });
+        if (!found)
+            return std::nullopt;
+        class_versions readers;
+        for (auto const& [name, version] : known)
+            readers.push_back({name, version});
+        memory_sink out;
+        context_of(out).readers = readers.empty() ? nullptr : &readers;
+        portable_codec{}.encode(found->value, out);
+        return out.release();
     }
     answer ask(std::string const& key, std::uint32_t number,
                std::vector<std::byte> const& arguments) const
@@ -186,7 +195,7 @@ public:
         if constexpr (has_queries<Entity>)
             if (read(key,
                      [&](Entity const& e) { return detail::answer_query(e, number, in, out); }))
-                return answer(std::in_place_index<1>, out.release());
+                return out.release();
         throw boost::system::system_error(errc::unsupported_version);
     }
     std::vector<std::string> list(std::string const& prefix,
@@ -210,7 +219,7 @@ public:
             {}, [&](auto const& l) { return some.size() != size && (some.push_back(*l), true); });
         return some;
     }
-    static constexpr std::tuple queries{&entity_state::get, &entity_state::copy, &entity_state::ask,
+    static constexpr std::tuple queries{&entity_state::copy, &entity_state::ask,
                                         &entity_state::list, &entity_state::dead_letters};
 
     // -- for a restore: see restore_shards
@@ -252,9 +261,11 @@ public:
                 e.edit().number = ++t_.clock;
                 t_.add(std::move(e));
             });
-        // They stay with their sender, whose later messages must follow them.
+        // They stay with their sender, whose later messages must follow them. But a dead letter that
+        // was repeated waits in its receiver's shard.
         take(
-            old.messages, [](auto const& m) -> auto& { return m.sender; },
+            old.messages,
+            [&](auto const& m) -> auto& { return old_keys.contains(m.sender) ? m.sender : m.key; },
             [&](auto const& m) { adoption_.messages.emplace_back(old_keys.shard(), m); });
     }
     void adopted(shard_keys const& keys)

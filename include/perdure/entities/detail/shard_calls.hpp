@@ -14,12 +14,15 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/detail/thrown.hpp>
+#include <perdure/entities/detail/entity_commands.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/clients/encoded_query.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/key.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/associator.hpp>
 #include <boost/asio/async_result.hpp>
@@ -29,9 +32,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <functional>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -107,31 +113,89 @@ shard_query encoded_query(Query query, Args&&... args)
         query, std::forward<Args>(args)...);
 }
 
-/// Asks one shard for an `Answer`, and completes with `finish(answer)`, which may throw.
-template <class State, class Answer, class Engine, class Finish, class Token>
-auto ask_shard(std::shared_ptr<Engine> const& engine, shard_key key, shard_query query,
-               Finish finish, Token&& token)
+/// Gets the outcome of a query of one entity, which is nothing if a copy of an unknown one was wanted.
+template <class Value>
+using entity_reply = shared_function<void(error_code, std::optional<Value>)>;
+
+/// Sends a call of State::copy or State::ask, whose answer has the bytes of a `Value`.
+template <class State, class Value, class Engine>
+void query_entity(Engine& e, std::string const& key, shard_query q, entity_reply<Value> reply)
 {
-    using result = std::decay_t<std::invoke_result_t<Finish&, Answer>>;
+    q.answer = [reply = std::move(reply)](error_code ec, std::span<std::byte const> bytes) {
+        std::optional<Value> value;
+        if (auto const answer = decode_query_result<typename State::answer>(bytes, ec))
+            value = decode_query_result<Value>(*answer, ec);
+        reply(ec, std::move(value));
+    };
+    query_in<State>(e, key, std::move(q));
+}
+
+/// During an upgrade, the shard may have newer classes than this program. The list of the own ones is
+/// long, so only a second query carries it.
+template <class State, class Engine>
+void copy_entity(std::shared_ptr<Engine> const& engine, std::string const& key,
+                 std::function<bool()> const& is_wanted, entity_reply<typename State::entity> reply)
+{
+    using entity = typename State::entity;
+    auto const request = [key, is_wanted](known_classes const& known) {
+        auto q = encoded_query<State>(&State::copy, key, known);
+        q.is_wanted = is_wanted;
+        return q;
+    };
+    auto check = [weak = std::weak_ptr(engine), key, request,
+                  reply = std::move(reply)](error_code ec, std::optional<entity> copy) {
+        auto const e = weak.lock();
+        if (ec != errc::unsupported_version || !e)
+            return reply(ec, std::move(copy));
+        run_on(e->executor(), [e, key, request, reply] {
+            known_classes known;
+            for (auto const& c : noted_versions())
+                known.emplace_back(c.name, c.version);
+            query_entity<State, entity>(*e, key, request(known), reply);
+        });
+    };
+    query_entity<State, entity>(*engine, key, request({}), std::move(check));
+}
+
+/// Completes a caller with `finish(value)`, which may throw.
+template <class Value, class Result, class Finish>
+entity_reply<Value> reply_to(waiting<Result> who, Finish finish)
+{
+    return [who = std::move(who), finish = std::move(finish)](error_code ec,
+                                                              std::optional<Value> value) mutable {
+        Result found{};
+        try {
+            if (!ec)
+                found = finish(std::move(value));
+        } catch (...) {
+            ec = code_of(std::current_exception(), errc::query_threw);
+        }
+        if (!who->empty()) // The program's function may have cancelled the call.
+            who->complete_front(ec, std::move(found));
+    };
+}
+
+/// Completes with the result of a call of State::ask, or without one, with `finish(optional<entity>)`.
+template <class State, bool MayBeListed, class Engine, class Finish, class Token>
+auto ask_entity(std::shared_ptr<Engine> const& engine, std::string key,
+                std::optional<shard_query> listed, Finish finish, Token&& token)
+{
+    using entity = typename State::entity;
+    using result = std::decay_t<std::invoke_result_t<Finish&, std::optional<entity>>>;
     return ask<result>(
         engine,
-        [key, q = std::move(query), finish = std::move(finish)](Engine& e, auto who) mutable {
-            // A std::function needs a copy, which the program's function may lack.
-            q.answer = [who, finish = shared_function<result(Answer)>(std::move(finish))](
-                           error_code ec, std::span<std::byte const> bytes) {
-                auto answer = decode_query_result<Answer>(bytes, ec);
-                result found{};
-                try {
-                    if (!ec)
-                        found = finish(std::move(answer));
-                } catch (...) {
-                    ec = code_of(std::current_exception(), errc::query_threw);
+        [engine, key = std::move(key), listed = std::move(listed),
+         finish = std::move(finish)](Engine&, waiting<result> who) mutable {
+            auto const is_wanted = [who] { return !who->empty(); };
+            if constexpr (MayBeListed) {
+                if (listed) {
+                    listed->is_wanted = is_wanted;
+                    auto const take = [](std::optional<result> r) { return std::move(r).value(); };
+                    return query_entity<State, result>(*engine, key, std::move(*listed),
+                                                       reply_to<result>(who, take));
                 }
-                if (!who->empty()) // The program's function may have cancelled the call.
-                    who->complete_front(ec, std::move(found));
-            };
-            q.is_wanted = [who] { return !who->empty(); };
-            query_in<State>(e, key, std::move(q));
+            }
+            copy_entity<State>(engine, key, is_wanted, reply_to<entity>(who, std::move(finish)));
         },
         std::forward<Token>(token));
 }
