@@ -116,6 +116,7 @@ TEST_CASE("entities, real: a snapshot and its trial make no second state")
     all["k499"].async_execute(0, asio::use_future).get();
     saved.get();
     CHECK(census::most < 510);
+    CHECK(all["k0"].async_get(asio::use_future).get().value().seen.size() == 2);
     CHECK(all.on_loop([](auto& e) { return e.problems().empty(); }));
     CHECK_THAT(all.on_loop([](auto& e) {
         std::ostringstream out;
@@ -123,6 +124,14 @@ TEST_CASE("entities, real: a snapshot and its trial make no second state")
         return out.str();
     }),
                Catch::Contains("perdure_state_pending_commands"));
+}
+
+TEST_CASE("entities, real: a replay with other results cannot be accepted")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    CHECK_THROWS_WITH(on_disk(io, {.directory = directory.path(), .accepts_changed_results = true}),
+                      Catch::Contains("would repeat or lose messages"));
 }
 
 TEST_CASE("entities, real: a member that serialize forgets fails the snapshot")

@@ -70,7 +70,7 @@ auto parts_of(basic_sharded<Types...> const*) -> std::pair<sharded_options, shar
  *  | `apply(c)`, or `apply(c, entity_context<Command, Event>&)` | One for each kind of command, with any result. It is deterministic, as for a state_machine. |
  *  | `serialize`               | It is saved, and changes by class versions.                         |
  *  | `noexcept` on `apply`, or `apply_is_strong` | Optional. Without them, the entity is copied before each command, to take back one that throws. |
- *  | `apply_version`, `queries`, `state_digest`, `compares_commands`, `views_are_constant` | Optional, as for a state_machine. |
+ *  | `apply_version`, `queries`, `state_digest`, `compares_commands`, `views_are_constant` | Optional, as for a state_machine. The version is the last parameter of `apply`, or entity_context::apply_version. |
  *
  *  @tparam Command     one kind of command, or a std::variant of several
  *  @tparam Event       the type of the events that entities publish
@@ -96,7 +96,7 @@ public:
     /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_entities(Source&& source, options_type options, entity_options const& own = {})
-        : base(source, std::move(options)),
+        : base(source, checked(std::move(options))),
           driver_(std::make_shared<driver>(detail::erase_source<World>(source), calls(), own))
     {
         detail::option_check{"entity_options::"}(own.waiting_max != 0, "waiting_max", "0",
@@ -192,6 +192,20 @@ public:
     /// @endcond
 
 private:
+    static options_type checked(options_type options)
+    {
+        bool accepts = false;
+        if constexpr (std::is_same_v<options_type, durable_options>)
+            accepts = options.accepts_changed_results;
+        else
+            accepts = options.storage.accepts_changed_results;
+        detail::option_check{"durable_options::"}(
+            !accepts, "accepts_changed_results", "true",
+            "another replay of entities would repeat or lose messages; raise apply_version, and "
+            "keep the old code");
+        return options;
+    }
+
     std::shared_ptr<engine_type> const& calls() const noexcept
     {
         if constexpr (std::is_same_v<engine_type, detail::sharded_engine>)
