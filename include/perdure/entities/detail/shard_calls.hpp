@@ -11,6 +11,7 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/commands/listed_queries.hpp>
 #include <perdure/durable/detail/commands/start_command.hpp>
+#include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/detail/thrown.hpp>
@@ -19,7 +20,6 @@
 #include <perdure/replicated/detail/clients/encoded_query.hpp>
 #include <perdure/sharded/detail/sharded_engine.hpp>
 #include <perdure/sharded/key.hpp>
-#include <perdure/snapshot/detail/archive/versioned_class.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/run_on.hpp>
