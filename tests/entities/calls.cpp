@@ -22,8 +22,9 @@
 #include <utility>
 #include <vector>
 
-namespace entity_tests::calls {
+namespace {
 
+using namespace entity_tests;
 using namespace std::chrono_literals;
 using perdure::errc;
 using perdure::error_code;
@@ -439,4 +440,4 @@ TEST_CASE("entities: a shard that continues from an older copy loses no new mess
     CHECK(f.run<long>(f[heir][to].async_query(&account::balance)).second == 210 + 3);
 }
 
-} // namespace entity_tests::calls
+} // namespace

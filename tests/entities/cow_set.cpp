@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace entity_tests::cow_sets {
+namespace {
 
 using element = std::pair<unsigned, unsigned>;
 struct first_of {
@@ -65,4 +65,4 @@ TEST_CASE("cow_set: agrees with a map, and its copies stay as they were")
     }
 }
 
-} // namespace entity_tests::cow_sets
+} // namespace

@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-namespace entity_tests::real {
+namespace {
 
 namespace asio = boost::asio;
 using perdure::error_code;
@@ -166,4 +166,4 @@ TEST_CASE("entities, real: messages pass between threads, and a batch may outliv
     last.acknowledge();
 }
 
-} // namespace entity_tests::real
+} // namespace

@@ -19,8 +19,9 @@
 #include <utility>
 #include <vector>
 
-namespace entity_tests::states {
+namespace {
 
+using namespace entity_tests;
 using namespace std::chrono_literals;
 using perdure::command_time;
 using perdure::errc;
@@ -246,4 +247,4 @@ TEST_CASE(
     }
 }
 
-} // namespace entity_tests::states
+} // namespace
