@@ -412,15 +412,6 @@ struct bank_cluster : cluster<bank, order> {
             machines.run_for(150ms);
         }
     }
-    /// The sum of the shards' last restored positions.
-    perdure::position reach() const
-    {
-        perdure::position all = 0;
-        for (auto const& [id, node] : done)
-            for (auto const& [n, shard] : node.share)
-                all += shard.records.last;
-        return all;
-    }
 };
 
 /// Three shards, whose leaders' backups lag by up to 1, 7 and 19 seconds.
