@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "counted_note.hpp"
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/simulated_group.hpp"
@@ -20,7 +21,6 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
@@ -100,18 +100,7 @@ struct sink {
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
-/// Counts the encodings of all processes.
-template <unsigned Version>
-struct counted_note {
-    static inline int saves = 0;
-    std::string text{};
-    template <class Archive>
-    void serialize(Archive& archive, unsigned)
-    {
-        saves += Archive::is_saving::value ? 1 : 0;
-        archive& text;
-    }
-};
+using client_test::counted_note;
 struct note_lengths {
     static constexpr bool exactly_once = true;
     std::uint64_t sum = 0;
@@ -226,8 +215,6 @@ std::pair<error_code, std::uint64_t> result(std::uint64_t n)
 }
 
 } // namespace
-
-BOOST_CLASS_VERSION(counted_note<1>, 1)
 
 TEST_CASE("client: commands, keys and queries reach the state that it names", "[replicated][sim]")
 {
