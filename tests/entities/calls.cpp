@@ -400,14 +400,13 @@ TEST_CASE("entities: a copy that fetches a snapshot has all of them")
     f.options.copies = 1;
     f.options.storage.snapshot_every_bytes = 500;
     f.options.consensus.bytes_kept = 100;
-    f.found(1);
+    f.found(3);
     for (int n = 0; n != 100; ++n)
         REQUIRE(!f.error_of(f[1][std::to_string(n)].async_execute(deposit{n})));
-    f.options.joins = f[1].status().identity;
-    f.start(2);
-    REQUIRE(!f.add(2));
-    REQUIRE(!f.error_of(f[1].async_drain(1)));
-    CHECK(f.run<texts>(f[2].async_list()).second.size() == 100);
+    auto const holder = f.voters().at(0).at(0);
+    auto& other = f[holder % 3 + 1];
+    REQUIRE(!f.error_of(other.async_drain(holder)));
+    CHECK(f.run<texts>(other.async_list()).second.size() == 100);
 }
 
 TEST_CASE("entities: a shard that continues from an older copy loses no new message")
