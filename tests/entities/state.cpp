@@ -22,7 +22,7 @@
 #include <variant>
 #include <vector>
 
-namespace entity_tests::states {
+namespace {
 
 template <int Version>
 struct counter {
@@ -41,12 +41,13 @@ struct counter {
     }
 };
 
-} // namespace entity_tests::states
+} // namespace
 
-BOOST_CLASS_VERSION(entity_tests::states::counter<1>, 1)
+BOOST_CLASS_VERSION(counter<1>, 1)
 
-namespace entity_tests::states {
+namespace {
 
+using namespace entity_tests;
 using namespace std::chrono_literals;
 using perdure::command_time;
 using perdure::errc;
@@ -334,4 +335,4 @@ TEST_CASE("entity state: copies an entity in the class version that its caller k
     CHECK(!s.copy("b", {}));
 }
 
-} // namespace entity_tests::states
+} // namespace
