@@ -25,7 +25,7 @@
 namespace {
 
 template <int Version>
-struct counter {
+struct tally_release {
     long sum = 0, commands = 0;
 
     void apply(long n)
@@ -43,7 +43,7 @@ struct counter {
 
 } // namespace
 
-BOOST_CLASS_VERSION(counter<1>, 1)
+BOOST_CLASS_VERSION(tally_release<1>, 1)
 
 namespace {
 
@@ -321,17 +321,17 @@ TEST_CASE("entity state: apply gets the version of its command, as that of a sta
 
 TEST_CASE("entity state: copies an entity in the class version that its caller knows")
 {
-    detail::entity_state<counter<1>, long, std::string> s;
+    detail::entity_state<tally_release<1>, long, std::string> s;
     s.apply(detail::entity_call<long>{{}, "a", 5}, {});
     auto const read = [&s](detail::known_classes const& known) {
         auto const bytes = s.copy("a", known).value();
         perdure::memory_source source(bytes);
-        counter<0> older;
+        tally_release<0> older;
         perdure::portable_codec{}.decode(source, older);
         return older.sum;
     };
     CHECK_THROWS(read({}));
-    CHECK(read({{perdure::class_version::of<counter<1>>(0).name, 0}}) == 5);
+    CHECK(read({{perdure::class_version::of<tally_release<1>>(0).name, 0}}) == 5);
     CHECK(!s.copy("b", {}));
 }
 
