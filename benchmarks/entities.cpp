@@ -13,9 +13,9 @@
 #include "support/measure.hpp"
 #include <perdure/entities.hpp>
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -279,6 +279,7 @@ void measure_many()
         return "user" + std::to_string(n * 2'654'435'761 % count);
     };
     asio::io_context io;
+    auto const work = asio::make_work_guard(io);
     perdure::durable_entities<account, command> bank(io, {.directory = root + "many"});
     run(io, bank.async_open());
     auto const before = heap_bytes();
@@ -324,6 +325,7 @@ template <bool IsNoexcept>
 double rate_of_large()
 {
     asio::io_context io;
+    auto const work = asio::make_work_guard(io);
     perdure::durable_entities<document<IsNoexcept>, long> all(
         io, {.directory = root + "large" + std::to_string(int{IsNoexcept})});
     run(io, all.async_open());

@@ -237,8 +237,9 @@ TEMPLATE_TEST_CASE("entities: one wrong clock of three fires no timer early", ""
 {
     auto const wrong = GENERATE(1U, 2U, 3U);
     service<TestType> s;
-    s.template get<perdure::command_time>(s["ann"].async_execute(remind{"a", 60'000, 1}));
-    s.clock_errors[wrong] = 30min;
+    s.clock_errors[wrong] = GENERATE(30min, -30min);
+    s.machines.run_for(1min); // The members are idle, so their readings of other clocks grow old.
+    s.template get<perdure::command_time>(s.on(wrong)["ann"].async_execute(remind{"a", 60'000, 1}));
     s.machines.run_for(30s);
     s.get(s.on(wrong)["ann"].async_execute(deposit{5}));
     s.machines.run_for(20s);

@@ -81,7 +81,9 @@ public:
                 continue;
             auto const age = std::chrono::floor<std::chrono::milliseconds>(now - r.received);
             auto const theirs = r.wall + static_cast<std::uint64_t>(age.count());
-            bool const is_stale = age > stale_after; // That clock may have been set right since.
+            // That clock may have been set right since, so keys stay longer. But the time of a command,
+            // which keeps nothing, must not follow one slow clock after an idle spell.
+            bool const is_stale = age > stale_after && key.kept_for != 0;
             earlier_.push_back(is_stale ? (std::min)(theirs, own) : theirs);
             later_.push_back(is_stale ? (std::max)(theirs, own) : theirs);
         }
