@@ -6,10 +6,9 @@
 #include "bank.hpp"
 #include "support/catch.hpp"
 #include "support/hex.hpp"
+#include "tally_release.hpp"
 #include <perdure/entities/detail/entity_state.hpp>
 #include <perdure/entities/detail/shard_dispatcher.hpp>
-
-#include <boost/serialization/version.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -21,29 +20,6 @@
 #include <utility>
 #include <variant>
 #include <vector>
-
-namespace {
-
-template <int Version>
-struct tally_release {
-    long sum = 0, commands = 0;
-
-    void apply(long n)
-    {
-        sum += n;
-        ++commands;
-    }
-    void serialize(auto& archive, unsigned version)
-    {
-        archive& sum;
-        if (version >= 1)
-            archive& commands;
-    }
-};
-
-} // namespace
-
-BOOST_CLASS_VERSION(tally_release<1>, 1)
 
 namespace {
 
