@@ -210,9 +210,10 @@ template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_
                        &outbox::silent_until_, &outbox::last_rewrite_, &outbox::written_,
                        &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
 template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::round_>;
-template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
-                       &election::quorum_contact_, &election::unreachable_since_, &election::turn_,
-                       &election::leased_to_, &election::leased_until_>;
+template struct fields<election, &election::timeout_, &election::first_timeout_, &election::random_,
+                       &election::leader_, &election::quorum_contact_,
+                       &election::unreachable_since_, &election::turn_, &election::leased_to_,
+                       &election::leased_until_>;
 using aq = detail::append_queue;
 template struct fields<aq, &aq::queued_, &aq::filtered_, &aq::filtered_bytes_, &aq::end_,
                        &aq::pending_, &aq::pending_bytes_, &aq::pending_max_, &aq::queued_max_>;
