@@ -4,6 +4,8 @@
 #ifndef PERDURE_ENTITIES_DEAD_LETTER_HPP
 #define PERDURE_ENTITIES_DEAD_LETTER_HPP
 
+#include <perdure/config.hpp>
+
 #include <string>
 
 namespace perdure {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_ENTITIES_EVENT_HPP
 #define PERDURE_ENTITIES_EVENT_HPP
 
+#include <perdure/config.hpp>
 #include <perdure/detail/shared_function.hpp>
 
 #include <cstddef>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_ENTITIES_OPTIONS_HPP
 #define PERDURE_ENTITIES_OPTIONS_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 #include <optional>
 #include <string>
