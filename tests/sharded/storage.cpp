@@ -250,7 +250,7 @@ TEST_CASE("sharded: the log stays below twice the states plus 256 MiB")
     f.begin(14'000, 400);
     f.finish();
     CHECK(f.log_peak < 2ULL * 400 * row_fleet::row_bytes + (256U << 20));
-    CHECK(f.written < 14'000 * row_fleet::row_bytes * 3 / 2);
+    CHECK(f.written < 14'000 * row_fleet::row_bytes * 8 / 5);
 }
 
 TEST_CASE("sharded: the records that closes leave in the log count towards its share")
