@@ -259,6 +259,7 @@ void compare_rates()
                                                     [](error_code ec, long) { require(ec); });
     benchmark::run_until(bank.io, [&] { return timer_delays.size() == timers; });
     std::vector<double> delays;
+    delays.reserve(timers);
     for (auto const& [key, delay] : timer_delays)
         delays.push_back(delay);
     std::println(
@@ -309,7 +310,7 @@ void measure_many()
         benchmark::run_until(io, [&saved] { return saved.has_value(); });
     }
     require(saved.value());
-    auto const own = static_cast<double>(sizeof(account) + sizeof(command) / 5);
+    auto const own = double{sizeof(account)} + double{sizeof(command)} / 5;
     auto const each = [&](std::size_t bytes) {
         return static_cast<double>(bytes - before) / static_cast<double>(count) - own;
     };

@@ -293,7 +293,8 @@ ON_ALL_ENGINES("events wait until they are acknowledged, and keep their ids")
 
     auto closing = s.on(1).async_receive("press");
     s.get(s.on(1).async_close());
-    CHECK(s.template run<batch>(std::move(closing)).first == errc::closed);
+    auto const refusal = s.template run<batch>(std::move(closing)).first;
+    CHECK(refusal == errc::closed);
 }
 
 ON_ALL_ENGINES("a command that throws does nothing, and a message that throws is a dead letter")

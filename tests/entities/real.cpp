@@ -170,7 +170,7 @@ TEST_CASE("entities, real: messages pass between threads, and a batch may outliv
         std::size_t steps = 0;
         for (auto const& key : all->async_list({}, asio::use_future).get())
             steps += all[key].async_query(&runner::seen, asio::use_future).get().size();
-        CHECK(steps == 20 * 51);
+        CHECK(steps == std::size_t{20} * 51);
     }
     last.acknowledge();
 }

@@ -122,7 +122,8 @@ TEST_CASE("entity state: a view does not see later commands")
     call(s, "b", freeze{false});
     call(s, "c", pay{"b", 300});
     s.apply(detail::entity_upkeep{command_time(1h), {}, {{0, 100, 1}}, {{"press", 100}}}, {});
-    CHECK(save(std::move(view)) == before);
+    auto const after = save(std::move(view));
+    CHECK(after == before);
     CHECK(save(s.view()) != before);
 }
 
@@ -153,7 +154,8 @@ struct pointing {
     {
         if (numbers.empty())
             numbers.emplace_back(new long(0));
-        if ((*numbers[0] += n) < 0)
+        *numbers[0] += n;
+        if (*numbers[0] < 0)
             throw std::domain_error("negative");
     }
     void serialize(auto& archive, unsigned) { archive& numbers; }

@@ -441,7 +441,7 @@ TEST_CASE("reshard: a bank keeps its sum on any number of shards, although its b
 
     bank_cluster f(shards, seed + 1);
     f.backup = std::make_shared<test::object_store>();
-    REQUIRE(f.restore(old.backup) == "");
+    REQUIRE(f.restore(old.backup).empty());
     CHECK(f.sum(1) == bank_cluster::all_cents);
     long changed = 0, routed = 0;
     for (long n = 0; n != tenants; ++n) {
@@ -459,7 +459,7 @@ TEST_CASE("reshard: a bank keeps its sum on any number of shards, although its b
     f.trade(seed, 40);
     f.kill_all();
     bank_cluster again(4, seed + 2);
-    REQUIRE(again.restore(f.backup) == "");
+    REQUIRE(again.restore(f.backup).empty());
     CHECK(again.sum(1) == bank_cluster::all_cents);
 }
 
@@ -474,8 +474,8 @@ TEST_CASE("reshard: a bank goes back to a time, and leaves out a command that th
     old.machines.run_for(40s);
 
     bank_cluster early(3), late(3);
-    REQUIRE(early.restore(old.backup, {.unix_ms = time}) == "");
-    REQUIRE(late.restore(old.backup) == "");
+    REQUIRE(early.restore(old.backup, {.unix_ms = time}).empty());
+    REQUIRE(late.restore(old.backup).empty());
     CHECK(early.sum(1) == bank_cluster::all_cents);
     CHECK(late.sum(1) == bank_cluster::all_cents + 5);
     CHECK(early.done[1].complete_unix_ms <= time);
@@ -485,7 +485,7 @@ TEST_CASE("reshard: a bank goes back to a time, and leaves out a command that th
     {
         bank_cluster mixed(3);
         mixed.points[2] = restore_point{.unix_ms = time};
-        REQUIRE(mixed.restore(old.backup) == "");
+        REQUIRE(mixed.restore(old.backup).empty());
         mixed.machines.run_for(1min);
         CHECK(mixed[1].status().identity == 0);
         CHECK_THAT(mixed.problem(1, problem_kind::no_leader), Catch::Contains("the same moment"));

@@ -236,7 +236,11 @@ private:
     }
     static void shorten(auto& queues, auto const& name, std::size_t by)
     {
-        if (by != 0 && (queues.at(name).size -= by) == 0)
+        if (by == 0)
+            return;
+        auto& size = queues.at(name).size;
+        size -= by;
+        if (size == 0)
             queues.erase(name);
     }
 
