@@ -998,8 +998,8 @@ TEST_CASE("client: a member encodes a command again only if it has an older clas
     });
     g.add_idle_machine("client");
     g.machines.run_for(2s);
-    auto const saves_for = [&](auto const& command) {
-        basic_replicated_client<note_lengths, decltype(command), simulation::world> c(
+    auto const saves_for = [&]<class Note>(Note const& command) {
+        basic_replicated_client<note_lengths, Note, simulation::world> c(
             g.machines.world_of("client"), {.members = g.listed});
         auto const before = g.wait_for<std::uint64_t>(c.async_execute(command), 1min).second;
         note::saves = 0;
